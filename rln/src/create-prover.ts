@@ -14,7 +14,7 @@ import { toCommitment } from './values.ts'
  * Opens a keystore, checks its membership, and warms up a worker that makes proofs. On a device that has not used the membership
  * before, messages wait for the next epoch.
  *
- * @throws {@link RlnError}, or the reason of `signal`
+ * @throws an {@link RlnError}, or the reason of `signal`
  */
 export async function createProver(options: ProverOptions): Promise<Prover> {
   assertOptions(options)

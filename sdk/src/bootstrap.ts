@@ -29,7 +29,8 @@ export function getShared(): Shared {
 /**
  * Sets the nodes and the prover for every later `createLightNode({ defaultBootstrap: true })`, whichever library calls it.
  *
- * @throws {@link InvalidArgumentError} for a wrong or unknown field. A slip must not send messages to the public network
+ * @throws an {@link InvalidArgumentError} for a wrong or unknown field. A slip must not send
+ * messages to the public network
  *
  * @example
  * ```ts

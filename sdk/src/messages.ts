@@ -116,7 +116,7 @@ export function createDecoder(contentTopic: string, routingInfo: IRoutingInfo): 
   return new Decoder(contentTopic, routingInfo)
 }
 
-/** @throws {@link InvalidArgumentError} unless an encoder or decoder has both of its topics */
+/** @throws an {@link InvalidArgumentError} unless an encoder or decoder has both of its topics */
 function assertTopics(coder: Pick<IEncoder, 'contentTopic' | 'pubsubTopic'>): void {
   for (const name of ['contentTopic', 'pubsubTopic'] as const) {
     if (typeof coder?.[name] !== 'string' || coder[name] === '') {

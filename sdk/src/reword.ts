@@ -5,7 +5,7 @@ export function reword(error: unknown, message: string): Error {
   return Object.assign(error as Error, { message })
 }
 
-/** @throws {@link InvalidArgumentError} with exactly this text, if the argument is wrong */
+/** @throws an {@link InvalidArgumentError} with exactly this text, if the argument is wrong */
 export function refuseIf(isWrong: unknown, message: string, parameter = 'decoders'): void {
   if (isWrong) {
     throw reword(new InvalidArgumentError(parameter, message), message)

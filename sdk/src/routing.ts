@@ -44,7 +44,7 @@ export function isAutoSharding(config: NetworkConfig): config is AutoSharding {
 /**
  * Parses a content topic by the SDK's rules, which allow more than those of waku-light.
  *
- * @throws {@link InvalidArgumentError}
+ * @throws an {@link InvalidArgumentError}
  */
 export function ensureValidContentTopic(contentTopic: string): ContentTopicParts {
   const check = (isValid: unknown, problem: string): unknown =>
@@ -64,7 +64,7 @@ export function ensureValidContentTopic(contentTopic: string): ContentTopicParts
 /**
  * Derives the index of a topic's shard (51/WAKU2-RELAY-SHARDING), for any number of shards.
  *
- * @throws {@link InvalidArgumentError}, or a `RangeError` for 0 shards
+ * @throws an {@link InvalidArgumentError}, or a `RangeError` for 0 shards
  */
 export function contentTopicToShardIndex(contentTopic: string, numShardsInCluster = 8): number {
   const { application, version } = ensureValidContentTopic(contentTopic)
@@ -72,7 +72,7 @@ export function contentTopicToShardIndex(contentTopic: string, numShardsInCluste
   return Number(new DataView(digest.buffer).getBigUint64(24) % BigInt(numShardsInCluster))
 }
 
-/** @throws {@link InvalidArgumentError} */
+/** @throws an {@link InvalidArgumentError} */
 export function pubsubTopicToSingleShardInfo(pubsubTopic: string): Shard {
   const match = /^[^/]*\/waku\/2\/rs\/([^/]*)\/([^/]*)$/.exec(pubsubTopic)
   const [clusterId = Number.NaN, shard = Number.NaN] = (

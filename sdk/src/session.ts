@@ -77,7 +77,7 @@ export class Session {
   /**
    * Waits until a change of the nodes makes a condition true, or the time is up.
    *
-   * @throws {@link ClosedError}
+   * @throws a {@link ClosedError}
    */
   async until(isMet: () => boolean, timeoutMs: number): Promise<void> {
     const { signal } = this

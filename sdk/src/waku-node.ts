@@ -43,7 +43,7 @@ const CONNECTED_WAIT_MS = 10_000
 /**
  * Creates a light node with the API of `@waku/sdk`, and starts it unless `autoStart` is false.
  *
- * @throws {@link InvalidArgumentError} for invalid options
+ * @throws an {@link InvalidArgumentError} for invalid options
  */
 export async function createLightNode(options?: CreateNodeOptions): Promise<LightNode> {
   const settings = toSettings(options ?? {})
@@ -173,7 +173,7 @@ export class WakuNode implements LightNode {
    * Waits until each of the services is offered. As in `@waku/sdk`, it always resolves if a node is connected at the call, whatever that
    * offers. It then waits only for the services that are named, and for 10 s at most.
    *
-   * @throws {@link NoUsablePeerError} at the timeout, with a reason for each node in `failures`
+   * @throws a {@link NoUsablePeerError} at the timeout, with a reason for each node in `failures`
    */
   async waitForPeers(protocols?: Protocols[], timeoutMs?: number): Promise<void> {
     const session = await this.#getSession().catch((error) => {

@@ -60,7 +60,8 @@ export interface ServiceNode {
   /**
    * Dials a peer and checks its cluster.
    *
-   * @throws {@link ClusterMismatchError}, or {@link ConnectionError} if the peer does not report its cluster
+   * @throws a {@link ClusterMismatchError}, or {@link ConnectionError} if the peer does not report
+   * its cluster
    */
   connect(address: string): Promise<void>
   /** Stops serving and releases everything. Idempotent. */
@@ -70,8 +71,8 @@ export interface ServiceNode {
 /**
  * Starts a service node.
  *
- * @throws {@link InvalidArgumentError} naming the invalid option
- * @throws {@link ServiceNodeError} if the archive, the key file or an address cannot be used
+ * @throws an {@link InvalidArgumentError} naming the invalid option
+ * @throws a {@link ServiceNodeError} if the archive, the key file or an address cannot be used
  * @example
  * ```ts
  * const node = await createServiceNode({ clusterId: 42, shards: [0], standalone: true })

@@ -94,7 +94,10 @@ export function listFlags(command: CommandName | undefined): [string, Flag][] {
   )
 }
 
-/** @throws {@link UsageError} that names the wrong flag, but never the value of an unknown one, which may be a key */
+/**
+ * @throws a {@link UsageError} that names the wrong flag, but never the value of an unknown one,
+ * which may be a key
+ */
 export function parseCommandLine(args: readonly string[]): CommandLine {
   const options = Object.fromEntries(
     Object.entries<Flag>(FLAGS).map(([name, { value, short }]) => [
@@ -209,7 +212,7 @@ export function readInteger(
   return text === undefined ? undefined : Number(text)
 }
 
-/** @throws {@link UsageError} if more than one of the flags was given */
+/** @throws a {@link UsageError} if more than one of the flags was given */
 export function assertAtMostOne({ flags }: CommandLine, ...names: FlagName[]): void {
   const [first, second] = names.filter((name) => flags[name] !== undefined)
   if (second !== undefined) {

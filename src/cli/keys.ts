@@ -38,7 +38,8 @@ const BYTES: Codec<Uint8Array> = {
 /**
  * Reads the keys from files or the environment. Returns undefined if there are none.
  *
- * @throws {@link UsageError} for a key that cannot be read, or keys that do not fit the command or each other
+ * @throws a {@link UsageError} for a key that cannot be read, or keys that do not fit the command
+ * or each other
  */
 export async function readCipher(
   context: Context,
@@ -127,7 +128,7 @@ function openMailbox(
   }
 }
 
-/** @throws {@link UsageError} unless the file or variable has a key of this kind */
+/** @throws a {@link UsageError} unless the file or variable has a key of this kind */
 export async function readKey(
   context: Context,
   name: Exclude<SecretName, 'passphrase'>

@@ -13,7 +13,7 @@ const KEY = /^([\w-]{43}|(0x)?[\da-f]{64})$/i
  * Reads the key behind the command's peer id, and creates its file if there is none. It is not the key that signs messages, because
  * each node learns the public key of a peer id.
  *
- * @throws {@link UsageError}
+ * @throws a {@link UsageError}
  */
 export async function readPeerKey(context: Context): Promise<PrivateKey | undefined> {
   const path = context.line.flags['peer-key-file']

@@ -17,7 +17,7 @@ export interface LinesInit extends Topic {
   readonly node: LightNode
   readonly stdin: Readable
   readonly maxBytes: number
-  /** @throws {@link MessageTooLargeError} */
+  /** @throws a {@link MessageTooLargeError} */
   encode(payload: Uint8Array): Promise<OutgoingMessage>
 }
 

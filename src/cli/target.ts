@@ -47,7 +47,7 @@ export interface Target {
  * Reads and checks the flags about nodes, shards and the peer id. Contacts nothing.
  *
  * @param contentTopics - are checked, if their shard has to be derived from them
- * @throws {@link UsageError}
+ * @throws a {@link UsageError}
  */
 export async function readTarget(
   context: Context,
@@ -155,7 +155,7 @@ export function chosenPubsubTopic(
 /**
  * Returns the pubsub topic on which a content topic travels.
  *
- * @throws {@link UsageError} if neither the flags nor the node say it
+ * @throws a {@link UsageError} if neither the flags nor the node say it
  */
 export function findPubsubTopic(
   target: Target,

@@ -57,7 +57,7 @@ export class Terminal {
   /**
    * Writes lines to standard output, and waits until the system has taken them.
    *
-   * @throws {@link OutputClosed}, the reason of Ctrl-C, or an error such as for a full disk
+   * @throws an {@link OutputClosed}, the reason of Ctrl-C, or an error such as for a full disk
    */
   async print(lines: readonly string[]): Promise<void> {
     const { stdout, signal } = this.#environment

@@ -32,7 +32,7 @@ export function parseDuration(text: string): number | undefined {
  * Parses a time to nanoseconds: a duration before now, Unix time, or a year, month and day with an optional time of day and zone.
  * Times that no message can have become the first or last possible one.
  *
- * @throws {@link UsageError} that names the flag
+ * @throws a {@link UsageError} that names the flag
  */
 export function parseTime(flag: string, given: string, nowMs: number): bigint {
   const text = cleanUp(given)

@@ -48,7 +48,7 @@ export class LightPushClient {
   /**
    * @param components - a light node, or anything else with service peers
    * @param options - pass `{ store }` to use `confirm: 'stored'`
-   * @throws {@link InvalidArgumentError} for wrong components or options
+   * @throws an {@link InvalidArgumentError} for wrong components or options
    */
   constructor(components: LightPushComponents, options: LightPushClientInit = {}) {
     const upgraded = upgradeArguments(components, options)
@@ -86,7 +86,8 @@ export class LightPushClient {
    * @returns the outcome, whose `status` is `published`, `failed` or `unknown`. Check it and its
    * `error`: the call does not throw for a timeout, a refusal, or nodes that cannot be reached
    * @throws what the codec throws, {@link InvalidArgumentError} or {@link MessageTooLargeError}, before any I/O
-   * @throws {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was sent yet
+   * @throws a {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was
+   * sent yet
    */
   push<C extends MaybeCodec = MaybeCodec>(
     message: IfCodec<C, OutgoingData<InputOf<C>>, OutgoingMessage>,
@@ -101,8 +102,9 @@ export class LightPushClient {
    *
    * @returns the outcome with all attempts. A timeout, and nodes that cannot be reached or break the protocol, are outcomes too, as
    * is an abort after something was sent
-   * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError} before any I/O
-   * @throws {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was sent yet
+   * @throws an {@link InvalidArgumentError}, {@link MessageTooLargeError} before any I/O
+   * @throws a {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was
+   * sent yet
    */
   push<_C extends MaybeCodec = MaybeCodec>(
     message: OutgoingMessage,

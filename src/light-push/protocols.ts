@@ -24,8 +24,8 @@ export interface LightPushProtocol {
   /**
    * Decodes a response.
    *
-   * @throws {@link InvalidMessageError} if it is malformed, {@link ProtocolViolationError} if it reports the success of another
-   * request
+   * @throws an {@link InvalidMessageError} if it is malformed, {@link ProtocolViolationError} if it
+   * reports the success of another request
    */
   decode(bytes: Uint8Array, requestId: string, peerId: string): PushOutcome
 }

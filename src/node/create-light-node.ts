@@ -18,8 +18,8 @@ const createHost: CreateHost = (init, addressDialTimeout) =>
  * Creates a light node, which connects to one of its service nodes and stays connected. Resolves without waiting for the
  * connection: {@link LightNode.state} shows when it is there, and calls wait for it.
  *
- * @throws {@link InvalidArgumentError} for options that are invalid or conflict
- * @throws {@link UnsupportedError} if the browser is too old, or the runtime lacks `CustomEvent`
+ * @throws an {@link InvalidArgumentError} for options that are invalid or conflict
+ * @throws an {@link UnsupportedError} if the browser is too old, or the runtime lacks `CustomEvent`
  *
  * @example
  * ```ts

@@ -33,7 +33,7 @@ export const verifyWithoutWebCrypto: (() => void) | undefined = undefined
 /**
  * Node's cryptography and `TextEncoder` return Node's own bytes, which libp2p recognises with `instanceof`.
  *
- * @throws {@link UnsupportedError} if a test environment has replaced the classes of bytes
+ * @throws an {@link UnsupportedError} if a test environment has replaced the classes of bytes
  */
 export const assertNativeBytes: (() => void) | undefined = () => {
   const bytes: unknown = new TextEncoder().encode()

@@ -25,7 +25,7 @@ export interface FirstSocket {
  * Returns undefined unless the first address is a websocket address that may be dialed. Runs before the other options are checked, so
  * that the app's socket is closed even if one of them is invalid.
  *
- * @throws {@link InvalidArgumentError} if `socket` is not a WebSocket
+ * @throws an {@link InvalidArgumentError} if `socket` is not a WebSocket
  */
 export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSocket | undefined {
   const socket = options?.socket ?? undefined

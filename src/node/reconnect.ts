@@ -49,7 +49,8 @@ export class Reconnector {
    * Waits until a node that offers a service is connected.
    *
    * @param onFailure - called when a node fails
-   * @throws {@link NoUsablePeerError} if none of the nodes can ever be used, or the signal's own reason
+   * @throws a {@link NoUsablePeerError} if none of the nodes can ever be used, or the signal's own
+   * reason
    */
   async find(
     service: Service,

@@ -29,7 +29,7 @@ const MEANINGS: readonly (readonly [RegExp, ...string[]])[] = [
 /**
  * Checks the criteria of a call, and the names of its options.
  *
- * @throws {@link InvalidArgumentError} naming the wrong field, and what to use instead
+ * @throws an {@link InvalidArgumentError} naming the wrong field, and what to use instead
  */
 export function checkCall(
   criteria: StoreCriteria,

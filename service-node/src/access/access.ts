@@ -100,7 +100,7 @@ export class Access {
     return false
   }
 
-  /** @throws {@link Refusal} unless the caller may act on all the topics */
+  /** @throws a {@link Refusal} unless the caller may act on all the topics */
   async check(
     caller: Caller,
     action: AccessRequest['action'],
@@ -124,7 +124,7 @@ export class Access {
    * Admits a store query, and returns the part of the archive that the caller may read.
    *
    * @param isLookup - whether the query names hashes. Then the topics of the messages decide
-   * @throws {@link Refusal}, as do the methods of the result
+   * @throws a {@link Refusal}, as do the methods of the result
    */
   async openPages(
     caller: Caller,
@@ -213,7 +213,7 @@ export class Access {
   /**
    * Returns the topics that `authorize` denies. Stops asking once it has `enough` of them.
    *
-   * @throws {@link Refusal} if `authorize` gave no answer
+   * @throws a {@link Refusal} if `authorize` gave no answer
    */
   async #findDenied<Topic extends string | undefined>(
     { peer, address, network }: Caller,

@@ -110,7 +110,8 @@ export class VisiblePages implements Pages {
   /**
    * Collects visible messages in query direction. `rest` is where the search stopped, if that was not the end.
    *
-   * @throws {@link Refusal} if it has to stop before it has found any, because an empty page would claim that there are none
+   * @throws a {@link Refusal} if it has to stop before it has found any, because an empty page
+   * would claim that there are none
    */
   async #search(
     query: PageQuery,

@@ -37,7 +37,7 @@ export class AdminServer {
     this.#init = init
   }
 
-  /** @throws {@link ServiceNodeError} `ERR_LISTEN` if it cannot listen on the port */
+  /** @throws a {@link ServiceNodeError} `ERR_LISTEN` if it cannot listen on the port */
   static async start(init: AdminServerInit): Promise<AdminServer> {
     const server = createServer((request, response) => {
       answer(request.method, request.url, response, init).catch((error: Error) =>

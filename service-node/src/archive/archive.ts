@@ -118,7 +118,8 @@ export interface Archive extends Removals {
    * Inserts a message, unless it exists or has been removed.
    *
    * @returns resolves once the message is committed, with true if it is new
-   * @throws {@link ServiceNodeError} `ERR_DATABASE` if the commit fails. Nothing of the transaction is stored then
+   * @throws a {@link ServiceNodeError} `ERR_DATABASE` if the commit fails. Nothing of the
+   * transaction is stored then
    */
   insert(message: ArchivedMessage): Promise<boolean>
   /**

@@ -40,8 +40,9 @@ const IS_SAME = 'is the same database as --database'
  *
  * Drops the locks of this process on SQLite files, so it is for a process of its own.
  *
- * @throws {@link InvalidArgumentError} if the target must not be written to
- * @throws {@link ServiceNodeError} if a database fails or the target is in use. What has been copied stays
+ * @throws an {@link InvalidArgumentError} if the target must not be written to
+ * @throws a {@link ServiceNodeError} if a database fails or the target is in use. What has been
+ * copied stays
  */
 export async function copyMessages(
   from: string,

@@ -8,7 +8,7 @@ import { claimDatabase } from './sqlite-lock.ts'
 /**
  * Opens the archive at a PostgreSQL URL or an SQLite path.
  *
- * @throws {@link ServiceNodeError} if it cannot be opened, or if another node has locked the file
+ * @throws a {@link ServiceNodeError} if it cannot be opened, or if another node has locked the file
  */
 export async function openArchive(init: ArchiveInit): Promise<Archive> {
   assertHoldsMessages(init)

@@ -26,7 +26,8 @@ interface OpenRemovals extends Removals {
 /**
  * Drops the locks of this process on an SQLite file, so it is for a process of its own.
  *
- * @throws {@link ServiceNodeError} `ERR_DATABASE` if it cannot be opened, or is not the database of a node
+ * @throws a {@link ServiceNodeError} `ERR_DATABASE` if it cannot be opened, or is not the database
+ * of a node
  */
 export async function openRemovals(database: string): Promise<OpenRemovals> {
   const isUrl = isPostgresUrl(database)

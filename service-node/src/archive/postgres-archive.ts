@@ -36,7 +36,8 @@ const MAX_PENDING = 10_000
 /**
  * Connects to a PostgreSQL database, and creates the tables if they do not exist. If the database is down, this happens later.
  *
- * @throws {@link ServiceNodeError} `ERR_DATABASE` if the database refuses this node, for example because of a wrong password
+ * @throws a {@link ServiceNodeError} `ERR_DATABASE` if the database refuses this node, for example
+ * because of a wrong password
  */
 export async function openPostgresArchive(init: ArchiveInit): Promise<PostgresArchive> {
   const archive = new PostgresArchive(init)

@@ -32,7 +32,8 @@ const QUERY = { ...BATCH, order: 'timestamp-hash', forward: false, includeData: 
 /**
  * Removes messages in batches, and leaves the database to its nodes for half of the time.
  *
- * @throws {@link ServiceNodeError} `ERR_DATABASE` if the database fails, or the signal's reason. Earlier batches stay removed
+ * @throws a {@link ServiceNodeError} `ERR_DATABASE` if the database fails, or the signal's reason.
+ * Earlier batches stay removed
  */
 export async function removeMessages(
   removals: Removals,

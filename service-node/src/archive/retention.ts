@@ -27,7 +27,10 @@ export function isNearLimit(
   return room < Math.max((retention.maxBytes ?? 0) / 50, maxMessageBytes * 1.2)
 }
 
-/** @throws {@link InvalidArgumentError} if one message could displace all others. Such a limit is usually meant as megabytes, or as "none" */
+/**
+ * @throws an {@link InvalidArgumentError} if one message could displace all others. Such a limit is
+ * usually meant as megabytes, or as "none"
+ */
 export function assertHoldsMessages({ retention, maxMessageBytes = 0 }: ArchiveInit): void {
   const { maxBytes = Infinity } = retention
   const minBytes = Math.max(2 * maxMessageBytes, MIN_BYTES)
@@ -43,7 +46,7 @@ export function assertHoldsMessages({ retention, maxMessageBytes = 0 }: ArchiveI
 /**
  * Many programs take 0 for "no limit". Call this before anything is deleted from a database that has messages.
  *
- * @throws {@link InvalidArgumentError} if the retention would delete them all
+ * @throws an {@link InvalidArgumentError} if the retention would delete them all
  */
 export function assertKeepsMessages({ maxAgeMs, maxCount }: Retention): void {
   if (maxAgeMs <= 0 || maxCount <= 0) {

@@ -66,7 +66,9 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   /** Runs while there is an error, because load balancers send no pushes to a node that is not ready. */
   #probeTimer: NodeJS.Timeout | undefined
 
-  /** @throws {@link ServiceNodeError} if the file cannot be opened, or another node has locked it */
+  /**
+   * @throws a {@link ServiceNodeError} if the file cannot be opened, or another node has locked it
+   */
   constructor(init: ArchiveInit, onClose?: () => void) {
     super()
     this.#init = init
@@ -104,7 +106,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   /**
    * Brings a database that has just been opened below `maxBytes`.
    *
-   * @throws {@link InvalidArgumentError} if the retention would delete every message
+   * @throws an {@link InvalidArgumentError} if the retention would delete every message
    */
   applyRetention(): void {
     if (this.#count > 0) {

@@ -31,8 +31,8 @@ const ABANDONED_MS = 3_600_000
  * the database, so it is for a process of its own.
  *
  * @returns the number of messages in the copy
- * @throws {@link InvalidArgumentError} if the target is a file that must not be replaced
- * @throws {@link ServiceNodeError} `ERR_DATABASE` for other errors
+ * @throws an {@link InvalidArgumentError} if the target is a file that must not be replaced
+ * @throws a {@link ServiceNodeError} `ERR_DATABASE` for other errors
  */
 export function backUp(source: string, target: string): number {
   let drafts: string | undefined

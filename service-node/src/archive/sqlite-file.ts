@@ -20,7 +20,10 @@ export class SqliteFile {
   #log: number | undefined
   #isOpen = true
 
-  /** @throws {@link ServiceNodeError} `ERR_DATABASE_IN_USE` if another node has it, `ERR_DATABASE` for other errors */
+  /**
+   * @throws a {@link ServiceNodeError} `ERR_DATABASE_IN_USE` if another node has it, `ERR_DATABASE`
+   * for other errors
+   */
   constructor(name: string) {
     this.#name = name
     try {

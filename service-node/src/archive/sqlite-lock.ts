@@ -48,7 +48,7 @@ export function lockDatabase(path: string): () => void {
  * the name of an abstract socket, which only Linux has. It also covers hard links.
  *
  * @returns a function that releases the lock
- * @throws {@link ServiceNodeError} `ERR_DATABASE_IN_USE` if another node has it
+ * @throws a {@link ServiceNodeError} `ERR_DATABASE_IN_USE` if another node has it
  */
 export async function claimDatabase(path: string): Promise<() => void> {
   if (process.platform !== 'linux') {

@@ -25,7 +25,7 @@ export type Command = RunCommand | { readonly kind: 'help' | 'version' }
 const MS_PER_SECOND = 1_000
 const MS_PER_HOUR = 3_600_000
 
-/** @throws {@link UsageError} for an unknown option or an invalid value */
+/** @throws a {@link UsageError} for an unknown option or an invalid value */
 export function parseCommand(args: string[]): Command {
   const values = parseFlags(args)
   if (values.help === true) {
@@ -221,7 +221,7 @@ function toRateLimits(service: 'lightPush' | 'store', perService: RateLimit | un
   return { [service]: { perService, perAddress: { ...perService, count } } }
 }
 
-/** @throws {@link UsageError} if only one file is given, or if one cannot be read */
+/** @throws a {@link UsageError} if only one file is given, or if one cannot be read */
 export function readTls(
   certFile: string | undefined,
   keyFile: string | undefined

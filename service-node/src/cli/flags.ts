@@ -82,7 +82,7 @@ const OTHER_NAMES: Readonly<Record<string, Name>> = {
 /** Flags of logos-delivery for what this node always does. */
 const ALWAYS_ON = ['relay', 'lightpush', 'filter', 'store', 'websocket-support']
 
-/** @throws {@link UsageError} for an unknown flag, or one without its value */
+/** @throws a {@link UsageError} for an unknown flag, or one without its value */
 export function parseFlags(
   given: readonly string[]
 ): ReturnType<typeof parseArgs<{ options: typeof DEFINITIONS }>>['values'] {

@@ -12,7 +12,7 @@ const MAX_HOLD_MS = 10_000
 
 export interface PermissionsInit {
   nowMs(): number
-  /** @throws {@link Refusal} unless the subscriber may still read a topic */
+  /** @throws a {@link Refusal} unless the subscriber may still read a topic */
   check(contentTopic: string): Promise<void>
   /** Called when no check is running any more. */
   onRenewed(): void

@@ -7,7 +7,7 @@ import { hideSecrets, IS_EMPTY, toList, unwrap, warnOnce } from './text.ts'
 /** The peer ids of secp256k1, Ed25519 and RSA keys, and those in the form of a CID. */
 const PEER_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44}|[bk]\w{50,})$/
 
-/** @throws {@link InvalidArgumentError} if the text is not a multiaddr */
+/** @throws an {@link InvalidArgumentError} if the text is not a multiaddr */
 export function toMultiaddr(
   parameter: string,
   given: string,
@@ -37,7 +37,7 @@ export function toMultiaddr(
 /**
  * Returns the multiaddr of a peer, which may also be given by the URL that its clients use.
  *
- * @throws {@link InvalidArgumentError} if the text is neither
+ * @throws an {@link InvalidArgumentError} if the text is neither
  */
 export function toPeerAddress(parameter: string, given: string): string {
   const text = unwrap(String(given))
@@ -50,7 +50,7 @@ export function toPeerAddress(parameter: string, given: string): string {
   }
 }
 
-/** @throws {@link InvalidArgumentError} if the node could not serve one of the addresses */
+/** @throws an {@link InvalidArgumentError} if the node could not serve one of the addresses */
 export function toListenAddresses(given: readonly string[], hasCertificate: boolean): string[] {
   const addresses = toList(given).map((text) => toMultiaddr('listen', text))
   const secure = addresses.find((address) => /\/tcp\/\d+\/(wss|tls)\b/.test(address))

@@ -10,7 +10,7 @@ interface Certificate {
 /**
  * Returns a certificate and its key as clean PEM. OpenSSL accepts some pairs with which every handshake fails.
  *
- * @throws {@link InvalidArgumentError} if they cannot be used together
+ * @throws an {@link InvalidArgumentError} if they cannot be used together
  */
 export function toCertificate(given: Certificate): Certificate {
   const [certText, keyText] = [String(given.cert), String(given.key)]

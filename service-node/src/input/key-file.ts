@@ -18,7 +18,7 @@ export function generateKey(): Promise<PrivateKey> {
  * Reads a private key from a file. If there is no file, generates a key and writes it to
  * a file that only its owner can read.
  *
- * @throws {@link ServiceNodeError} `ERR_KEY_FILE` if the file cannot be read or written
+ * @throws a {@link ServiceNodeError} `ERR_KEY_FILE` if the file cannot be read or written
  */
 export async function loadKey(file: string): Promise<PrivateKey> {
   try {

@@ -13,7 +13,7 @@ const CONNECTION_STRING =
 /**
  * Returns a clean PostgreSQL URL, or the path of an SQLite file.
  *
- * @throws {@link InvalidArgumentError} if it is neither
+ * @throws an {@link InvalidArgumentError} if it is neither
  */
 export function toDatabase(given: string, parameter = 'database'): string {
   const text = unwrap(String(given))
@@ -46,7 +46,7 @@ export function isPostgresUrl(database: string): boolean {
 /**
  * Returns a path without quotes or a line end, and with the home directory for `~`. If a file has the odd name, it stays in use.
  *
- * @throws {@link InvalidArgumentError} if it is empty, or the content of a file
+ * @throws an {@link InvalidArgumentError} if it is empty, or the content of a file
  */
 export function toPath(parameter: string, given: string): string {
   if (typeof given !== 'string') {

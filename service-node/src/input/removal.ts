@@ -40,7 +40,7 @@ const CHECKSUM_AT = 42
 /** In nanoseconds, this is in 1973. In microseconds or larger units, it is far in the future. */
 const MIN_TIME = 10n ** 17n
 
-/** @throws {@link InvalidArgumentError} if the target is not valid */
+/** @throws an {@link InvalidArgumentError} if the target is not valid */
 export function toSelection(target: RemoveTarget): Selection {
   if (typeof target === 'object' && target !== null && 'contentTopic' in target) {
     return toRange(target)
@@ -51,7 +51,7 @@ export function toSelection(target: RemoveTarget): Selection {
   return { hashes: [...new Set(messages.map((one, index) => toHash(one, toName(index))))] }
 }
 
-/** @throws {@link InvalidArgumentError} if an option is not valid */
+/** @throws an {@link InvalidArgumentError} if an option is not valid */
 export function isDryRun(options: RemoveOptions): boolean {
   const { dryRun = false, ...others } = Object(options) as RemoveOptions
   if (typeof options !== 'object' || typeof dryRun !== 'boolean' || Object.keys(others).length) {

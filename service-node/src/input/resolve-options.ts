@@ -36,7 +36,7 @@ const LIMITS = [
 /**
  * Cleans and checks the options, and applies the defaults.
  *
- * @throws {@link InvalidArgumentError} naming the invalid option
+ * @throws an {@link InvalidArgumentError} naming the invalid option
  */
 export function resolveOptions(given: ServiceNodeOptions): ResolvedOptions {
   const options = withoutUndefined(fromDeprecatedOptions(given, DEFAULT_OPTIONS))

@@ -9,7 +9,7 @@ const HOUR_MS = 3_600_000
 /**
  * Cleans and checks the options that restrict who may use the node. A slip is an error, because it could leave the node open.
  *
- * @throws {@link InvalidArgumentError} naming the invalid option
+ * @throws an {@link InvalidArgumentError} naming the invalid option
  */
 export function toRestrictions(
   options: ServiceNodeOptions,

@@ -72,7 +72,7 @@ export class ConnectionLimits {
   readonly maxWebSocketBytes: number
   #total = 0
 
-  /** @throws {@link InvalidArgumentError} if a proxy is not an IP address or a subnet */
+  /** @throws an {@link InvalidArgumentError} if a proxy is not an IP address or a subnet */
   constructor(init: ConnectionLimitsInit) {
     this.#init = init
     this.handshakeTimeoutMs = init.handshakeTimeoutMs

@@ -112,8 +112,9 @@ export interface AskOptions {
 /**
  * Sends a request to a peer on a new stream and returns the response. Resets the stream if an error occurs.
  *
- * @throws {@link UnsupportedError} if the peer supports none of the protocols, {@link LimitExceededError} if the response is too large,
- * {@link ConnectionError} for other errors, or the abort reason of the signal
+ * @throws an {@link UnsupportedError} if the peer supports none of the protocols,
+ * {@link LimitExceededError} if the response is too large, {@link ConnectionError} for other
+ * errors, or the abort reason of the signal
  */
 export async function ask(
   connection: Connection,

@@ -16,7 +16,7 @@ export interface LightPushConfig {
   readonly rateLimits?: RateLimits
   /** Whether this node relays a pubsub topic. */
   serves(pubsubTopic: string): boolean
-  /** @throws {@link Refusal}, or {@link ServiceNodeError} if the archive fails */
+  /** @throws a {@link Refusal}, or {@link ServiceNodeError} if the archive fails */
   publish(
     pubsubTopic: string,
     message: WakuMessage,

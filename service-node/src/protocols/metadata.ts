@@ -46,7 +46,7 @@ export class MetadataGuard {
   /**
    * Checks the peer of a connection, once.
    *
-   * @throws {@link ClusterMismatchError} or {@link ConnectionError}, after closing the connection
+   * @throws a {@link ClusterMismatchError} or {@link ConnectionError}, after closing the connection
    */
   check(connection: Connection): Promise<void> {
     let check = this.#checks.get(connection)

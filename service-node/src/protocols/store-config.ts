@@ -7,7 +7,7 @@ export interface StoreConfig {
   /**
    * Returns the part of the archive that the sender of a query may read.
    *
-   * @throws {@link Refusal}, as do the methods of the result
+   * @throws a {@link Refusal}, as do the methods of the result
    */
   open(caller: Caller, contentTopics: readonly string[], isLookup?: boolean): Promise<Pages>
   /** Returns the timestamp of a removed message. */

@@ -73,7 +73,8 @@ export class Publisher {
    * Publishes a pushed message.
    *
    * @param encoded - `message` as received; relayed and archived verbatim
-   * @throws {@link Refusal}, or {@link ServiceNodeError} if the archive failed: nothing was relayed then
+   * @throws a {@link Refusal}, or {@link ServiceNodeError} if the archive failed: nothing was
+   * relayed then
    */
   async publish(
     pubsubTopic: string,
@@ -128,7 +129,7 @@ export class Publisher {
   /**
    * Pushes a message that arrived by relay to filter subscribers, and archives it.
    *
-   * @throws {@link ServiceNodeError} if the archive failed
+   * @throws a {@link ServiceNodeError} if the archive failed
    */
   async receive(
     pubsubTopic: string,
@@ -192,7 +193,7 @@ export class Publisher {
     }
   }
 
-  /** @throws {@link Refusal} unless the operator's `validate` accepts the message */
+  /** @throws a {@link Refusal} unless the operator's `validate` accepts the message */
   async #validate(row: ArchivedMessage, { network }: Caller): Promise<void> {
     const { access } = this.#components
     const reason = await access.validator?.ask(toCopy(row), network)

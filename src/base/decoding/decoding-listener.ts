@@ -14,7 +14,7 @@ const OVERHEAD_BYTES = 1_000
  * Returns a listener that decodes messages, and passes them on in the order in which they came. Without a codec, returns the app's listener.
  *
  * @param callers - nothing is delivered or reported once one of them has ended
- * @throws {@link InvalidArgumentError} if `codec` is not a codec
+ * @throws an {@link InvalidArgumentError} if `codec` is not a codec
  */
 export function toDecodingListener(
   onMessage: (message: never) => void,

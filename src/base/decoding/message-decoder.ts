@@ -35,7 +35,7 @@ export class MessageDecoder {
   /**
    * @param callers - end the wait for a slow codec
    * @param timeoutMs - limits that wait for each message
-   * @throws {@link InvalidArgumentError} if `codec` is not a codec
+   * @throws an {@link InvalidArgumentError} if `codec` is not a codec
    */
   constructor(options: DecoderOptions, callers: readonly Caller[], timeoutMs?: number) {
     const { codec, onProgress } = options

@@ -12,7 +12,7 @@ export function toHex(bytes: Uint8Array): string {
 /**
  * Parses hexadecimal digits, upper or lower case.
  *
- * @throws {@link InvalidArgumentError} for an odd number of digits, or any other character
+ * @throws an {@link InvalidArgumentError} for an odd number of digits, or any other character
  */
 export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   if (typeof text !== 'string' || text.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(text)) {

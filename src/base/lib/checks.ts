@@ -3,7 +3,7 @@ import { InvalidArgumentError } from '../../errors.ts'
 /**
  * Checks an integer.
  *
- * @throws {@link InvalidArgumentError} unless it is an integer from `min` to `max`
+ * @throws an {@link InvalidArgumentError} unless it is an integer from `min` to `max`
  */
 export function assertInteger(parameter: string, value: number, min: number, max = Infinity): void {
   if (!Number.isInteger(value) || value < min || value > max) {
@@ -15,7 +15,7 @@ export function assertInteger(parameter: string, value: number, min: number, max
  * Rejects misspelt options. Without an error, `contentTopic` instead of `contentTopics` would match every message.
  *
  * @param prefix - precedes the name of the key in the error
- * @throws {@link InvalidArgumentError} naming the first key that is not known
+ * @throws an {@link InvalidArgumentError} naming the first key that is not known
  */
 export function assertKnownKeys(values: object, known: readonly string[], prefix = ''): void {
   for (const key of Object.keys(values)) {
@@ -29,7 +29,7 @@ export function assertKnownKeys(values: object, known: readonly string[], prefix
  * Checks several options that must be positive numbers.
  *
  * @param names - keys of `values`
- * @throws {@link InvalidArgumentError} naming the first that is not a positive number
+ * @throws an {@link InvalidArgumentError} naming the first that is not a positive number
  */
 export function assertPositive(values: object, names: readonly string[]): void {
   for (const name of names) {
@@ -43,7 +43,7 @@ export function assertPositive(values: object, names: readonly string[]): void {
 /**
  * Checks a string.
  *
- * @throws {@link InvalidArgumentError} unless it is a non-empty string
+ * @throws an {@link InvalidArgumentError} unless it is a non-empty string
  */
 export function assertText(parameter: string, value: unknown): asserts value is string {
   if (typeof value !== 'string' || value === '') {
@@ -55,7 +55,7 @@ export function assertText(parameter: string, value: unknown): asserts value is 
  * Checks a component by one of the methods that it must have.
  *
  * @param given - what the caller has passed, if the component is a property of it
- * @throws {@link InvalidArgumentError} if the method is missing
+ * @throws an {@link InvalidArgumentError} if the method is missing
  */
 export function assertMethod(
   parameter: string,
@@ -75,7 +75,7 @@ export function assertMethod(
 /**
  * Checks the first argument of a client.
  *
- * @throws {@link InvalidArgumentError} unless it has service peers
+ * @throws an {@link InvalidArgumentError} unless it has service peers
  */
 export function assertNode(components: { readonly servicePeers: unknown }): void {
   const parameter = 'components.servicePeers'
@@ -91,7 +91,7 @@ export function assertNode(components: { readonly servicePeers: unknown }): void
 /**
  * Checks an object.
  *
- * @throws {@link InvalidArgumentError} unless it is an object
+ * @throws an {@link InvalidArgumentError} unless it is an object
  */
 export function assertObject(parameter: string, value: unknown): void {
   if (typeof value !== 'object' || value === null) {

@@ -8,7 +8,7 @@ export type Feature = 'Promise.withResolvers' | 'AbortSignal.any'
  * missing, so that an app can add it in one go.
  *
  * @param further - what the caller needs besides
- * @throws {@link UnsupportedError}
+ * @throws an {@link UnsupportedError}
  */
 export function assertPlatform(further?: Feature): void {
   const found: Readonly<Record<Feature, unknown>> = {
@@ -24,7 +24,7 @@ export function assertPlatform(further?: Feature): void {
 /**
  * Checks for the class that libp2p dispatches its events with. Some edge runtimes lack it.
  *
- * @throws {@link UnsupportedError}
+ * @throws an {@link UnsupportedError}
  */
 export function assertCustomEvent(): void {
   if (typeof CustomEvent === 'undefined') {

@@ -29,7 +29,8 @@ export type TimeInput = bigint | Date
  *
  * @param time - nanoseconds as a `bigint`, or a `Date` (milliseconds)
  * @param parameter - the name of the argument, for errors
- * @throws {@link InvalidArgumentError} for anything else, an invalid `Date`, or a time that does not fit into 64 bits
+ * @throws an {@link InvalidArgumentError} for anything else, an invalid `Date`, or a time that does
+ * not fit into 64 bits
  */
 export function toNanoseconds(time: TimeInput, parameter: string): bigint {
   let nanoseconds: bigint
@@ -53,7 +54,7 @@ export function toNanoseconds(time: TimeInput, parameter: string): bigint {
 /**
  * Converts milliseconds since the Unix epoch to nanoseconds. Drops fractions of a millisecond.
  *
- * @throws {@link InvalidArgumentError} unless it is a finite number
+ * @throws an {@link InvalidArgumentError} unless it is a finite number
  */
 export function fromMilliseconds(milliseconds: number): bigint {
   if (!Number.isFinite(milliseconds)) {

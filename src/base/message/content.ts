@@ -15,7 +15,7 @@ const USE_PROTOBUF = 'for a message type, pass protobuf(Type)'
 /**
  * Checks the option `codec` of a client.
  *
- * @throws {@link InvalidArgumentError}
+ * @throws an {@link InvalidArgumentError}
  */
 export function assertCodec(codec: unknown, method: 'encode' | 'decode'): void {
   // The schemas of zod have both methods.

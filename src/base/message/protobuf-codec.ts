@@ -41,7 +41,7 @@ export function protobuf<T = Record<string, any>, Input = T>(
  * protobufjs, you can pass a `bigint` or the name of an enum value, and a `Date` that its field
  * cannot hold throws too.
  *
- * @throws {@link InvalidArgumentError} if the type lacks `encode` or `decode`
+ * @throws an {@link InvalidArgumentError} if the type lacks `encode` or `decode`
  */
 export function protobuf<T, Input = T>(type: ProtobufType<T, Input>): Codec<T, Input>
 export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {

@@ -36,7 +36,7 @@ export function isSchema(value: unknown): value is StandardSchema {
  * Returns the output of a schema. That is a promise only if the schema is asynchronous.
  *
  * @param explain - returns what to add to the message about an issue at this path
- * @throws {@link InvalidArgumentError} with the first issue
+ * @throws an {@link InvalidArgumentError} with the first issue
  */
 export function parseWith(
   schema: StandardSchema,

@@ -69,7 +69,8 @@ export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void
  *
  * @param contentTopic - `/{application}/{version}/{name}/{encoding}`, or the same after `/{generation}`
  * @param parameter - the name of the argument, for errors
- * @throws {@link InvalidArgumentError} if a part is missing or empty, or the generation is not a number
+ * @throws an {@link InvalidArgumentError} if a part is missing or empty, or the generation is not a
+ * number
  * @see 23/WAKU2-TOPICS and 51/WAKU2-RELAY-SHARDING
  */
 export function parseContentTopic(
@@ -98,7 +99,8 @@ export function parseContentTopic(
  *
  * @param shards - ids of all shards of the network. Passing their number is deprecated
  * @param parameter - the name of the argument, for errors
- * @throws {@link InvalidArgumentError} for a malformed topic, a generation other than 0, or wrong shards
+ * @throws an {@link InvalidArgumentError} for a malformed topic, a generation other than 0, or
+ * wrong shards
  * @see 51/WAKU2-RELAY-SHARDING, automatic sharding
  */
 export function toShard(
@@ -142,8 +144,8 @@ export function parsePubsubTopic(pubsubTopic: string): Shard | undefined {
  * Returns the pubsub topic of a content topic.
  *
  * @param parameter - the name of the argument, for errors
- * @throws {@link InvalidArgumentError} for a malformed content topic under automatic sharding, or if static sharding has several
- * pubsub topics
+ * @throws an {@link InvalidArgumentError} for a malformed content topic under automatic sharding,
+ * or if static sharding has several pubsub topics
  */
 export function toPubsubTopic(
   contentTopic: string,
@@ -172,7 +174,7 @@ export function toPubsubTopic(
  * Checks, sorts and deduplicates content topics.
  *
  * @param pubsubTopic - if defined, the content topics may have any form, because no shard is derived from them
- * @throws {@link InvalidArgumentError} unless it is an array of content topics
+ * @throws an {@link InvalidArgumentError} unless it is an array of content topics
  */
 export function toContentTopics(
   contentTopics: readonly string[],
@@ -196,7 +198,7 @@ export function toContentTopics(
 /**
  * Checks a network configuration.
  *
- * @throws {@link InvalidArgumentError} naming the wrong field
+ * @throws an {@link InvalidArgumentError} naming the wrong field
  */
 export function assertNetworkConfig(config: NetworkConfig | CountedSharding): void {
   const network = withShardList<NetworkConfig>(config)

@@ -81,7 +81,8 @@ export class Cluster {
   /**
    * Resolves if a node belongs to the cluster, or does not answer.
    *
-   * @throws {@link ClusterMismatchError} after closing the connection; the node is not dialed again
+   * @throws a {@link ClusterMismatchError} after closing the connection; the node is not dialed
+   * again
    */
   async check(connection: Connection, peer: Peer): Promise<void> {
     try {
@@ -105,7 +106,7 @@ export class Cluster {
   /**
    * Takes the network from a node's metadata if it is not known yet.
    *
-   * @throws {@link ClusterMismatchError}, {@link UnsupportedError}, and what the exchange throws
+   * @throws a {@link ClusterMismatchError}, {@link UnsupportedError}, and what the exchange throws
    */
   async learn(connection: Connection, peer: Peer): Promise<NetworkConfig> {
     const metadata = await this.#request(connection, peer)
@@ -229,8 +230,8 @@ const MAX_SHARD = 1023
  * shards of a known cluster are used instead; otherwise the node is assumed to serve all shards from `0` to `n - 1`. Any other list
  * is treated as static sharding.
  *
- * @throws {@link UnsupportedError} if the node states no cluster or no shards
- * @throws {@link ProtocolViolationError} if its cluster or a shard is out of range
+ * @throws an {@link UnsupportedError} if the node states no cluster or no shards
+ * @throws a {@link ProtocolViolationError} if its cluster or a shard is out of range
  */
 export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig {
   if (clusterId === undefined) {
@@ -263,7 +264,7 @@ function toRouting(shards: readonly number[]): number | string {
 /**
  * Checks a network and copies it, because the caller may change its arrays.
  *
- * @throws {@link InvalidArgumentError} naming the wrong field
+ * @throws an {@link InvalidArgumentError} naming the wrong field
  */
 export function copyNetwork(network: NetworkConfig): NetworkConfig {
   assertNetworkConfig(network)

@@ -22,8 +22,8 @@ import type { ManagedServicePeers } from './service-peers.ts'
  * In browsers, libp2p's default connection gater refuses loopback and plain ws. Addresses are checked here, so yours may allow
  * all of them.
  *
- * @throws {@link InvalidArgumentError} for options that are invalid or conflict
- * @throws {@link UnsupportedError} if the libp2p is older than 3.0
+ * @throws an {@link InvalidArgumentError} for options that are invalid or conflict
+ * @throws an {@link UnsupportedError} if the libp2p is older than 3.0
  *
  * @example
  * ```ts

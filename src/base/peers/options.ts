@@ -96,7 +96,7 @@ export type PeerSettings = ServicePeersOptions & {
  * Fills in the defaults.
  *
  * @param otherNames - further options, which the caller handles
- * @throws {@link InvalidArgumentError} that names the wrong option
+ * @throws an {@link InvalidArgumentError} that names the wrong option
  */
 export function toPeerSettings(
   options: ServicePeersOptions,
@@ -138,7 +138,9 @@ export function toPeerSettings(
   return settings
 }
 
-/** @throws {@link InvalidArgumentError} if the app has passed addresses in place of the options */
+/**
+ * @throws an {@link InvalidArgumentError} if the app has passed addresses in place of the options
+ */
 export function assertNoAddress(options: unknown): void {
   if (typeof options === 'string' || options instanceof URL || Array.isArray(options)) {
     throw toListError(Array.isArray(options) ? options[0] : options)

@@ -130,7 +130,8 @@ export interface ServicePeers extends DeprecatedServicePeers {
   /**
    * Returns the network in use. If it was not configured, the first node that answers decides. Waits until a node is known.
    *
-   * @throws {@link NoUsablePeerError} if it was not configured and no node answers, or no node can be found
+   * @throws a {@link NoUsablePeerError} if it was not configured and no node answers, or no node
+   * can be found
    */
   network(signal: AbortSignal): Promise<NetworkConfig>
   /**
@@ -161,8 +162,9 @@ export interface ServicePeers extends DeprecatedServicePeers {
    * Sends a request to a node and returns its response. Dials the node first if it is not connected. Unlike the calls of the clients,
    * it does not slow down for a busy node.
    *
-   * @throws {@link ConnectionError}, {@link AddressError}, {@link ClusterMismatchError}, {@link UnsupportedError},
-   * {@link LimitExceededError}, {@link ProtocolViolationError}, {@link ClosedError}, or the signal's own reason
+   * @throws a {@link ConnectionError}, {@link AddressError}, {@link ClusterMismatchError},
+   * {@link UnsupportedError}, {@link LimitExceededError}, {@link ProtocolViolationError},
+   * {@link ClosedError}, or the signal's own reason
    */
   request(
     peer: ServicePeer,
@@ -239,7 +241,7 @@ export interface ManagedServicePeers extends ServicePeers {
   /**
    * Connects to nodes until {@link ManagedServicePeers.isSettled}.
    *
-   * @throws {@link NoUsablePeerError}, {@link ClosedError}, or the signal's own reason
+   * @throws a {@link NoUsablePeerError}, {@link ClosedError}, or the signal's own reason
    */
   connect(signal: AbortSignal): Promise<void>
   /**

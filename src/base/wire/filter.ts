@@ -82,8 +82,8 @@ export function encodeFilterSubscribeRequest(
  * Decodes a request. An absent request id is an empty one, and an absent type is a ping.
  *
  * @param maxCount - maximum number of content topics
- * @throws {@link InvalidMessageError} if it does not decode, or its type is unknown
- * @throws {@link LimitExceededError} for more content topics than `maxCount`
+ * @throws an {@link InvalidMessageError} if it does not decode, or its type is unknown
+ * @throws a {@link LimitExceededError} for more content topics than `maxCount`
  */
 export function decodeFilterSubscribeRequest(
   bytes: Uint8Array,
@@ -114,7 +114,7 @@ export function encodeFilterSubscribeResponse(
 /**
  * Decodes a response.
  *
- * @throws {@link InvalidMessageError} if it does not decode
+ * @throws an {@link InvalidMessageError} if it does not decode
  */
 export function decodeFilterSubscribeResponse(bytes: Uint8Array): FilterSubscribeResponse {
   const {
@@ -136,7 +136,7 @@ export function encodeMessagePush({ message, pubsubTopic }: MessagePush): Uint8A
 /**
  * Decodes a push. The message is a view of the input.
  *
- * @throws {@link InvalidMessageError} if it does not decode or holds no message
+ * @throws an {@link InvalidMessageError} if it does not decode or holds no message
  */
 export function decodeMessagePush(bytes: Uint8Array): MessagePush {
   const { wakuMessage: message, ...rest } = readFields<EncodedMessagePush>(bytes, MessagePushFields)

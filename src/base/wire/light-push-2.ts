@@ -37,7 +37,7 @@ export function encodeLegacyPushRequest({
 /**
  * Decodes a request.
  *
- * @throws {@link InvalidMessageError} if it does not decode or a field is missing
+ * @throws an {@link InvalidMessageError} if it does not decode or a field is missing
  */
 export function decodeLegacyPushRequest(bytes: Uint8Array): LegacyPushRequest {
   const { requestId, request } = readFields<EncodedPushRpc>(bytes, PushRpcFields)
@@ -70,7 +70,7 @@ export function encodeLegacyPushResponse({
 /**
  * Decodes a response.
  *
- * @throws {@link InvalidMessageError} if it does not decode or is not a response
+ * @throws an {@link InvalidMessageError} if it does not decode or is not a response
  */
 export function decodeLegacyPushResponse(bytes: Uint8Array): LegacyPushResponse {
   const { requestId = '', response } = readFields<EncodedPushRpc>(bytes, PushRpcFields)

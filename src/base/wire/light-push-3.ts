@@ -42,7 +42,7 @@ export function encodeLightPushRequest(request: LightPushRequest): Uint8Array<Ar
 /**
  * Decodes a request.
  *
- * @throws {@link InvalidMessageError} if it does not decode, or has no request id or message
+ * @throws an {@link InvalidMessageError} if it does not decode, or has no request id or message
  */
 export function decodeLightPushRequest(bytes: Uint8Array): LightPushRequest {
   const { requestId, pubsubTopic, message } = readFields<EncodedLightPushRequest>(
@@ -71,7 +71,7 @@ export function encodeLightPushResponse(response: LightPushResponse): Uint8Array
 /**
  * Decodes a response.
  *
- * @throws {@link InvalidMessageError} if it does not decode
+ * @throws an {@link InvalidMessageError} if it does not decode
  */
 export function decodeLightPushResponse(bytes: Uint8Array): LightPushResponse {
   const {

@@ -30,7 +30,7 @@ export function encodeWakuMessage(message: WakuMessage): Uint8Array<ArrayBuffer>
  * Decodes a message. An absent payload or content topic is an empty one, and an empty optional field is an absent one. Copies the
  * bytes, so that a stored message does not keep its whole frame in memory.
  *
- * @throws {@link InvalidMessageError} if it does not decode, or `meta` is longer than 64 bytes
+ * @throws an {@link InvalidMessageError} if it does not decode, or `meta` is longer than 64 bytes
  */
 export function decodeWakuMessage(bytes: Uint8Array): WakuMessage {
   const {

@@ -83,8 +83,9 @@ export function encodeHistoryQueryBeta2(query: HistoryQueryBeta2): Uint8Array<Ar
  * Decodes a query. Without paging info, it asks for all messages, forward.
  *
  * @param maxTopics - maximum number of topics
- * @throws {@link InvalidMessageError} if it does not decode, has no request id or query, or a negative page size
- * @throws {@link LimitExceededError} for more topics than `maxTopics`
+ * @throws an {@link InvalidMessageError} if it does not decode, has no request id or query, or a
+ * negative page size
+ * @throws a {@link LimitExceededError} for more topics than `maxTopics`
  */
 export function decodeHistoryQueryBeta2(
   bytes: Uint8Array,
@@ -117,8 +118,9 @@ export function encodeHistoryResponseBeta2(
  * Decodes a page, but not its messages.
  *
  * @param maxMessages - maximum number of messages
- * @throws {@link InvalidMessageError} if it does not decode, is not a response, or has a negative page size
- * @throws {@link LimitExceededError} for more messages than `maxMessages`
+ * @throws an {@link InvalidMessageError} if it does not decode, is not a response, or has a
+ * negative page size
+ * @throws a {@link LimitExceededError} for more messages than `maxMessages`
  */
 export function decodeHistoryResponseBeta2(
   bytes: Uint8Array,
@@ -147,7 +149,8 @@ export function encodeHistoryIndexBeta2(index: HistoryIndexBeta2): Uint8Array<Ar
 /**
  * Decodes an index.
  *
- * @throws {@link InvalidMessageError} if it does not decode, has no digest, or its time is not finite
+ * @throws an {@link InvalidMessageError} if it does not decode, has no digest, or its time is not
+ * finite
  */
 export function decodeHistoryIndexBeta2(bytes: Uint8Array): HistoryIndexBeta2 {
   const { digest, receivedTime = 0 } = readFields<EncodedIndex>(bytes, IndexFields)

@@ -80,8 +80,8 @@ export function encodeHistoryQuery(query: HistoryQuery): Uint8Array<ArrayBuffer>
  * Decodes a query.
  *
  * @param maxContentTopics - maximum number of content topics
- * @throws {@link InvalidMessageError} if it does not decode, or has no request id or query
- * @throws {@link LimitExceededError} for more content topics than `maxContentTopics`
+ * @throws an {@link InvalidMessageError} if it does not decode, or has no request id or query
+ * @throws a {@link LimitExceededError} for more content topics than `maxContentTopics`
  */
 export function decodeHistoryQuery(
   bytes: Uint8Array,
@@ -135,9 +135,9 @@ export function encodeHistoryResponse({
  * out defaults.
  *
  * @param maxMessages - maximum number of messages
- * @throws {@link InvalidMessageError} if it does not decode, is a query, or is empty: that is how the reference node answers a query
- * that it could not decode
- * @throws {@link LimitExceededError} for more messages than `maxMessages`
+ * @throws an {@link InvalidMessageError} if it does not decode, is a query, or is empty: that is
+ * how the reference node answers a query that it could not decode
+ * @throws a {@link LimitExceededError} for more messages than `maxMessages`
  */
 export function decodeHistoryResponse(
   bytes: Uint8Array,
@@ -170,7 +170,7 @@ export function encodeHistoryIndex(index: HistoryIndex): Uint8Array<ArrayBuffer>
 /**
  * Decodes an index.
  *
- * @throws {@link InvalidMessageError} if it does not decode or has no digest
+ * @throws an {@link InvalidMessageError} if it does not decode or has no digest
  */
 export function decodeHistoryIndex(bytes: Uint8Array): HistoryIndex {
   const {

@@ -69,8 +69,8 @@ export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<
  * Decodes a query.
  *
  * @param maxCount - maximum number of content topics, and of hashes
- * @throws {@link InvalidMessageError} if it does not decode or has no request id
- * @throws {@link LimitExceededError} for more content topics or hashes than `maxCount`
+ * @throws an {@link InvalidMessageError} if it does not decode or has no request id
+ * @throws a {@link LimitExceededError} for more content topics or hashes than `maxCount`
  */
 export function decodeStoreQueryRequest(bytes: Uint8Array, maxCount: number): StoreQueryRequest {
   const {
@@ -98,8 +98,8 @@ export function encodeStoreQueryResponse(response: StoreQueryResponse): Uint8Arr
  * Decodes a page, but not its entries. An empty cursor counts as absent.
  *
  * @param maxMessages - maximum number of entries
- * @throws {@link InvalidMessageError} if it does not decode
- * @throws {@link LimitExceededError} for more entries than `maxMessages`
+ * @throws an {@link InvalidMessageError} if it does not decode
+ * @throws a {@link LimitExceededError} for more entries than `maxMessages`
  */
 export function decodeStoreQueryResponse(
   bytes: Uint8Array,
@@ -122,7 +122,7 @@ export function encodeWakuMessageKeyValue(entry: WakuMessageKeyValue): Uint8Arra
 /**
  * Decodes one entry.
  *
- * @throws {@link InvalidMessageError} if it does not decode, or its hash is not 32 bytes long
+ * @throws an {@link InvalidMessageError} if it does not decode, or its hash is not 32 bytes long
  */
 export function decodeWakuMessageKeyValue(bytes: Uint8Array): WakuMessageKeyValue {
   const { messageHash, message, pubsubTopic } = readFields<EncodedWakuMessageKeyValue>(

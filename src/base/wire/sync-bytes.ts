@@ -61,7 +61,7 @@ export class SyncReader {
    * Reads the length of a list.
    *
    * @param before - the length of earlier lists that count towards the same limit
-   * @throws {@link LimitExceededError} if the sum exceeds `limit`
+   * @throws a {@link LimitExceededError} if the sum exceeds `limit`
    */
   count(limit: number, what: string, before = 0): number {
     const count = Number(this.varint())

@@ -38,7 +38,7 @@ const SLASH = 0x2f
  *
  * @param isSpecLayout - true: field 1 is the message and field 2 the pubsub topic, as WAKU-SYNC and reference nodes since v0.40 have
  * them. Older ones have them the other way round. @default false
- * @throws {@link LimitExceededError} if the frame exceeds `maxBytes`
+ * @throws a {@link LimitExceededError} if the frame exceeds `maxBytes`
  */
 export function encodeTransfer(
   { pubsubTopic, message }: TransferredMessage,
@@ -58,8 +58,9 @@ export function encodeTransfer(
  * Decodes a transferred message, with its fields in either order. The field that starts with a slash is the pubsub topic: no
  * encoded message starts with that byte.
  *
- * @throws {@link InvalidMessageError} if the bytes do not decode, or the topic or message is missing
- * @throws {@link LimitExceededError} if the frame exceeds `maxBytes`
+ * @throws an {@link InvalidMessageError} if the bytes do not decode, or the topic or message is
+ * missing
+ * @throws a {@link LimitExceededError} if the frame exceeds `maxBytes`
  */
 export function decodeTransfer(bytes: Uint8Array, limit: TransferLimit): TransferredMessage
 /** Decodes a transferred message of at most {@link MAX_TRANSFER_BYTES}. */

@@ -41,8 +41,8 @@ const LAYOUTS: readonly Layout[] = ['topics', 'spec', 'shards']
  *
  * The reference node cannot read a payload that ends with a time before 1972: it expects at least nine bytes there.
  *
- * @throws {@link InvalidArgumentError} if the ranges are not contiguous and ascending, an item is out of order or outside of its
- * range, or a time, hash or topic is invalid
+ * @throws an {@link InvalidArgumentError} if the ranges are not contiguous and ascending, an item
+ * is out of order or outside of its range, or a time, hash or topic is invalid
  * @see WAKU-STORE-SYNC
  */
 export function encodeSyncPayload(
@@ -82,8 +82,9 @@ export function encodeSyncPayload(
  * Without a `layout`, it tries `topics`, `spec` and `shards`: only the content tells them apart. That works for every first range
  * wider than 2 ns.
  *
- * @throws {@link InvalidMessageError} if the bytes are not valid in any layout
- * @throws {@link LimitExceededError} if the payload exceeds a limit, before memory is allocated for it
+ * @throws an {@link InvalidMessageError} if the bytes are not valid in any layout
+ * @throws a {@link LimitExceededError} if the payload exceeds a limit, before memory is allocated
+ * for it
  */
 export function decodeSyncPayload(
   bytes: Uint8Array,

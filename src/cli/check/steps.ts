@@ -45,7 +45,7 @@ export class Steps {
    * Runs a step, which returns what is fine as text, or a finding.
    *
    * @param advice - what to do about an error that is no {@link Fault}
-   * @throws {@link StepFailed}
+   * @throws a {@link StepFailed}
    */
   async run(
     step: string,

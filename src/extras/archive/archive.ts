@@ -114,9 +114,9 @@ export interface Archive {
    * calls may share a transaction.
    *
    * @returns the messages that were new, in the given order
-   * @throws {@link InvalidArgumentError} before anything is stored
-   * @throws {@link StorageFullError} if the disk or quota is full; nothing of this call is stored
-   * @throws {@link StorageError} if the database cannot be written
+   * @throws an {@link InvalidArgumentError} before anything is stored
+   * @throws a {@link StorageFullError} if the disk or quota is full; nothing of this call is stored
+   * @throws a {@link StorageError} if the database cannot be written
    * @throws the signal's reason; the messages may have been stored anyway
    */
   putMany(
@@ -134,7 +134,7 @@ export interface Archive {
    * Iterates over messages by timestamp, then by hash, and returns each one once. Reads in batches of bounded size. Messages
    * that are added or removed during the walk may or may not be returned.
    *
-   * @throws {@link InvalidArgumentError} synchronously
+   * @throws an {@link InvalidArgumentError} synchronously
    */
   walk(criteria?: ArchiveCriteria, options?: ArchiveCallOptions): AsyncGenerator<ArchivedMessage>
   /** Like {@link Archive.walk}, but returns only timestamps, hashes and topics. */

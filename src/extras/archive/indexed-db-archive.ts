@@ -57,8 +57,9 @@ export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
  * Opens an archive in IndexedDB, in a page or a worker. Any number of tabs can share it.
  *
  * @param name - of the database; use a different one for each network and account
- * @throws {@link StorageError} if the database cannot be opened; `reason` is `unavailable`, `newer-schema`, `blocked` or `failed`
- * @throws {@link StorageFullError} if there is no room to upgrade it
+ * @throws a {@link StorageError} if the database cannot be opened; `reason` is `unavailable`,
+ * `newer-schema`, `blocked` or `failed`
+ * @throws a {@link StorageFullError} if there is no room to upgrade it
  * @throws the signal's reason
  *
  * @example

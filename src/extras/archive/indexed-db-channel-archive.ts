@@ -21,7 +21,7 @@ const RESERVE_BYTES = 262_144
  * Opens the archive of channels in IndexedDB.
  *
  * @param mustExist - rejects with the reason `lost` instead of creating it. If the browser clears it later, it starts again only with `onLost`
- * @throws {@link StorageError} or {@link StorageFullError}
+ * @throws a {@link StorageError} or {@link StorageFullError}
  */
 export async function openChannelArchive(
   name: string,

@@ -137,8 +137,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError},
    * {@link StorageFullError}, {@link StorageError} or {@link ClosedError}. In all these cases
    * nothing is sent, unless the message is ephemeral
-   * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message
-   * within five seconds
+   * @throws a {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral
+   * message within five seconds
    */
   send(data: Input, options?: SendOptions): Promise<string>
   /**
@@ -146,7 +146,7 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Call it again when `messages` changes, which it does with every related message, also one about a message outside the list.
    *
    * @returns undefined if this device does not have the message, or cannot decode it; {@link Channel.loadOlder} may fetch it
-   * @throws {@link StorageError} or {@link ClosedError}
+   * @throws a {@link StorageError} or {@link ClosedError}
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /**
@@ -166,8 +166,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * the option `deletion`, without which the channel cannot tell which messages are edits. If a
    * service node has accepted the message, its edits are still sent.
    *
-   * @throws {@link InvalidArgumentError} if there is no such message
-   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
+   * @throws an {@link InvalidArgumentError} if there is no such message
+   * @throws a {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
    */
   cancel(id: string): Promise<CancelOutcome>
   /**
@@ -181,15 +181,16 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * fills up (32 KiB in SQLite, which also needs room for its log). Chromium frees deleted records
    * late, so there the reserve may last for only one message.
    *
-   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message may
-   * still be there
+   * @throws a {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message
+   * may still be there
    */
   remove(id: string): Promise<void>
   /**
    * Waits until a store node has every message that was sent so far. Giving up the wait does not stop the sending.
    *
-   * @throws {@link NotStoredError} with the ids of the messages that are not stored in time. Messages that are `failed` or `unknown`
-   * cause this error too, until you retry or cancel them. So do those that the storage had to drop, until a call has nothing else to report
+   * @throws a {@link NotStoredError} with the ids of the messages that are not stored in time.
+   * Messages that are `failed` or `unknown` cause this error too, until you retry or cancel them.
+   * So do those that the storage had to drop, until a call has nothing else to report
    */
   flush(options?: WaitOptions): Promise<void>
   /**
@@ -197,8 +198,9 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    *
    * Call it after a login. It ends the pause after a failed `connect`, and lets the tabs call `connect` again if the nodes refuse the peer id.
    *
-   * @throws {@link TimeoutError} with {@link ChannelStatus.error} as its `cause`; without `timeoutMs`, the reason why no node answers
-   * @throws {@link LimitExceededError} if the whole history is too large
+   * @throws a {@link TimeoutError} with {@link ChannelStatus.error} as its `cause`; without
+   * `timeoutMs`, the reason why no node answers
+   * @throws a {@link LimitExceededError} if the whole history is too large
    */
   synced(options?: WaitOptions): Promise<void>
   /**
@@ -224,8 +226,10 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * The storage keeps the newest 1,000 of those for each topic, as far as they fit into `maxBytes`.
    *
    * @throws what the handler throws; the next call starts with that message
-   * @throws {@link LimitExceededError} if messages were removed before they were handled; the next call continues after them
-   * @throws {@link StorageError} or {@link StorageFullError} if the position cannot be saved, or was deleted, as by `deleteConsumer`
+   * @throws a {@link LimitExceededError} if messages were removed before they were handled; the
+   * next call continues after them
+   * @throws a {@link StorageError} or {@link StorageFullError} if the position cannot be saved, or
+   * was deleted, as by `deleteConsumer`
    */
   consume(
     name: string,

@@ -23,7 +23,7 @@ export function createBinding(parameters: Uint8Array): Uint8Array {
 /**
  * Checks the binding of an envelope, if it has one.
  *
- * @throws {@link DecryptionError} if the cipher text is not the one that the author made
+ * @throws a {@link DecryptionError} if the cipher text is not the one that the author made
  */
 export function assertBinding({ padding, isCanonical }: Envelope, parameters: Uint8Array): void {
   const binding = skipStamp(padding).subarray(0, BINDING_BYTES)

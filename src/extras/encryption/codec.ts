@@ -52,8 +52,8 @@ export interface InboxKeys {
  * Messages that cannot be decrypted count as `undecodable`. In an inbox or a conversation, messages for other key pairs do not cause a
  * `status.error`.
  *
- * @throws {@link InvalidArgumentError} for a key of the wrong length or form
- * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * @throws an {@link InvalidArgumentError} for a key of the wrong length or form
+ * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
  *
  * @example
  * ```ts

@@ -55,9 +55,9 @@ export type EncryptedPayload = Required<Pick<WakuMessage, 'payload' | 'version'>
 /**
  * Encrypts a payload as 26/WAKU2-PAYLOAD describes, version 1. Other Waku libraries can read it.
  *
- * @throws {@link MessageTooLargeError} for 16 MiB or more, which the format cannot hold
- * @throws {@link InvalidArgumentError} for a key of the wrong length or form
- * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * @throws a {@link MessageTooLargeError} for 16 MiB or more, which the format cannot hold
+ * @throws an {@link InvalidArgumentError} for a key of the wrong length or form
+ * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
  *
  * @example
  * ```ts
@@ -113,9 +113,10 @@ export async function sealEnvelope(
  * twentieth of that.
  *
  * @returns the payload, and the public key of its signer if it is signed
- * @throws {@link DecryptionError} if the message is not encrypted, was encrypted with another key, or was altered or encrypted again
- * @throws {@link InvalidArgumentError} for a key of the wrong length or form
- * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * @throws a {@link DecryptionError} if the message is not encrypted, was encrypted with another
+ * key, or was altered or encrypted again
+ * @throws an {@link InvalidArgumentError} for a key of the wrong length or form
+ * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
  *
  * @example
  * ```ts
@@ -166,7 +167,7 @@ export async function openEnvelope(
   return envelope
 }
 
-/** @throws {@link InvalidArgumentError} */
+/** @throws an {@link InvalidArgumentError} */
 export function assertEncryptOptions(options: EncryptOptions): void {
   assertKeys(
     options,
@@ -175,7 +176,7 @@ export function assertEncryptOptions(options: EncryptOptions): void {
   )
 }
 
-/** @throws {@link InvalidArgumentError} */
+/** @throws an {@link InvalidArgumentError} */
 export function assertDecryptOptions(options: DecryptOptions): void {
   assertKeys(
     options,

@@ -74,7 +74,7 @@ export function hasSignature([flags = 0]: Uint8Array): boolean {
 /**
  * Reads the plain text, and recovers the signer, unless that was done before.
  *
- * @throws {@link DecryptionError} if it is malformed
+ * @throws a {@link DecryptionError} if it is malformed
  */
 export function decodeEnvelope(plain: Uint8Array, signer?: Envelope['signer']): Envelope {
   const [flags = 0] = plain

@@ -12,7 +12,7 @@ type PrivateKey = KeyPair['privateKey']
  * Browsers may delete it. Let the user keep `formatKey(privateKey)`, for {@link restoreKeyPair}.
  *
  * @param name - of the database
- * @throws {@link StorageError} or {@link StorageFullError} if the key cannot be read or stored
+ * @throws a {@link StorageError} or {@link StorageFullError} if the key cannot be read or stored
  */
 export async function loadKeyPair(name: string): Promise<KeyPair> {
   return await updateKey(name, (stored) => stored ?? createKeyPair().privateKey)
@@ -21,8 +21,8 @@ export async function loadKeyPair(name: string): Promise<KeyPair> {
 /**
  * Replaces the key pair that {@link loadKeyPair} returns with one from a backup. The previous one is lost.
  *
- * @throws {@link InvalidArgumentError} if it is not a private key; the stored one then stays
- * @throws {@link StorageError} or {@link StorageFullError} if the key cannot be stored
+ * @throws an {@link InvalidArgumentError} if it is not a private key; the stored one then stays
+ * @throws a {@link StorageError} or {@link StorageFullError} if the key cannot be stored
  */
 export async function restoreKeyPair(name: string, privateKey: Uint8Array): Promise<KeyPair> {
   assertPrivateKey('privateKey', privateKey)

@@ -38,7 +38,7 @@ export function createKeyPair(): KeyPair {
 /**
  * Returns the key pair of a private key.
  *
- * @throws {@link InvalidArgumentError} if it is not a private key
+ * @throws an {@link InvalidArgumentError} if it is not a private key
  */
 export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
   assertPrivateKey('privateKey', privateKey)
@@ -51,8 +51,8 @@ export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
  * brute-force attacks.
  *
  * @param contentTopic - the salt: the same passphrase gives a different key for each topic
- * @throws {@link InvalidArgumentError} for empty text
- * @throws {@link UnsupportedError} in a page over plain http
+ * @throws an {@link InvalidArgumentError} for empty text
+ * @throws an {@link UnsupportedError} in a page over plain http
  */
 export async function deriveKey(
   passphrase: string,
@@ -77,7 +77,7 @@ export async function deriveKey(
 /**
  * Formats a key as text. In a link, put it after the `#`, because browsers do not send that part to servers.
  *
- * @throws {@link InvalidArgumentError} for anything else
+ * @throws an {@link InvalidArgumentError} for anything else
  */
 export function formatKey(key: Uint8Array): string {
   const isCompressed = key?.length === 33 && (key[0] === 2 || key[0] === 3)
@@ -93,7 +93,7 @@ export function formatKey(key: Uint8Array): string {
 /**
  * Parses a key that {@link formatKey} has formatted, or one in hex or base64. Ignores white space, quotes and a leading `#`.
  *
- * @throws {@link InvalidArgumentError} for anything else
+ * @throws an {@link InvalidArgumentError} for anything else
  */
 export function parseKey(text: string): Uint8Array<ArrayBuffer> {
   assertText('text', text)
@@ -122,7 +122,7 @@ export function parseKey(text: string): Uint8Array<ArrayBuffer> {
 /**
  * Checks that the page can encrypt.
  *
- * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
  */
 export function assertWebCrypto(): void {
   if (crypto.subtle === undefined) {
@@ -133,7 +133,7 @@ export function assertWebCrypto(): void {
 /**
  * Checks a symmetric key.
  *
- * @throws {@link InvalidArgumentError} unless it is 32 bytes that are not all zero
+ * @throws an {@link InvalidArgumentError} unless it is 32 bytes that are not all zero
  */
 export function assertKey(parameter: string, key: Uint8Array): void {
   if (!isBytes(key) || key.length !== KEY_BYTES || key.every((byte) => byte === 0)) {
@@ -147,7 +147,7 @@ export function assertKey(parameter: string, key: Uint8Array): void {
 /**
  * Checks a private key.
  *
- * @throws {@link InvalidArgumentError} unless it is a valid secp256k1 key
+ * @throws an {@link InvalidArgumentError} unless it is a valid secp256k1 key
  */
 export function assertPrivateKey(parameter: string, key: Uint8Array): void {
   assertKey(parameter, key)
@@ -159,7 +159,7 @@ export function assertPrivateKey(parameter: string, key: Uint8Array): void {
 /**
  * Checks a public key.
  *
- * @throws {@link InvalidArgumentError} unless it is a valid secp256k1 key, 33 or 65 bytes long
+ * @throws an {@link InvalidArgumentError} unless it is a valid secp256k1 key, 33 or 65 bytes long
  */
 export function assertPublicKey(parameter: string, key: Uint8Array): void {
   if (!isBytes(key) || !secp256k1.utils.isValidPublicKey(key)) {

@@ -21,7 +21,7 @@ export function createStamp({ contentTopic, writtenAt }: EncodeContext): Uint8Ar
 /**
  * Returns the time of writing in nanoseconds, or undefined if the padding has no stamp.
  *
- * @throws {@link DecryptionError} if the message was written for another topic
+ * @throws a {@link DecryptionError} if the message was written for another topic
  */
 export function readStamp(padding: Uint8Array, contentTopic: string): bigint | undefined {
   if (!hasStamp(padding)) {

@@ -32,12 +32,14 @@ const NEW_PART_RETRIES = 5
  * @returns the file. Its type is the sender's only for AVIF, BMP, GIF, JPEG, PNG, WebP, sound, video and plain text. Otherwise it is
  * `application/octet-stream`, so that a blob URL cannot run the sender's scripts in your page's origin
  * @throws the errors of {@link describeFile}, before any traffic
- * @throws {@link FileExpiredError} if every store node has answered, and a part is missing. For a new file this takes about six seconds,
- * because parts may still be on their way
- * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if no node has a store
- * @throws {@link LimitExceededError} if an old node, which cannot look up hashes, sends 8 MB of other messages
- * @throws {@link TimeoutError} if nodes stay out of reach; `cause` says why
- * @throws {@link DecryptionError} if the sender's parts do not match the reference
+ * @throws a {@link FileExpiredError} if every store node has answered, and a part is missing. For a
+ * new file this takes about six seconds, because parts may still be on their way
+ * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if
+ * no node has a store
+ * @throws a {@link LimitExceededError} if an old node, which cannot look up hashes, sends 8 MB of
+ * other messages
+ * @throws a {@link TimeoutError} if nodes stay out of reach; `cause` says why
+ * @throws a {@link DecryptionError} if the sender's parts do not match the reference
  * @throws a refusal, such as {@link RemoteStatusError} with status 403, if no other node has the file; or the signal's own reason
  *
  * @example

@@ -63,7 +63,7 @@ export function decodePart(bytes: Uint8Array, start: number): Part {
  * Decodes a list of parts.
  *
  * @param depth - of these parts: 0 if they hold the file, 1 if they hold the list of those, and so on
- * @throws {@link DecryptionError} unless they can belong to a file of that size
+ * @throws a {@link DecryptionError} unless they can belong to a file of that size
  */
 export function decodeParts(bytes: Uint8Array, depth: number, fileBytes: number): Part[] {
   const parts = Array.from({ length: Math.floor(bytes.length / ENTRY_BYTES) }, (_, index) =>

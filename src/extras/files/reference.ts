@@ -51,9 +51,9 @@ const MAX_CHARACTERS = 2_000
 /**
  * Reads size, name and type from a reference, without any traffic.
  *
- * @throws {@link InvalidArgumentError} if it is malformed
- * @throws {@link UnsupportedError} if it has a newer format
- * @throws {@link LimitExceededError} if it states more than {@link MAX_FILE_BYTES}
+ * @throws an {@link InvalidArgumentError} if it is malformed
+ * @throws an {@link UnsupportedError} if it has a newer format
+ * @throws a {@link LimitExceededError} if it states more than {@link MAX_FILE_BYTES}
  *
  * @example
  * ```ts

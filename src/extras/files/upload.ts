@@ -40,11 +40,14 @@ export interface UploadOptions extends TransferOptions {
  * @param file - at most {@link MAX_FILE_BYTES}. The reference carries its type, and the name of a `File`, up to 255 bytes each.
  * A longer name keeps its extension
  * @returns the reference: about 200 characters. It holds the key, so whoever reads it can download the file
- * @throws {@link InvalidArgumentError}, or {@link LimitExceededError} for a file that is too large, before any traffic
- * @throws {@link InvalidArgumentError} if the file is changed or deleted during the upload
- * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if no node has a store
- * @throws {@link NotStoredError} if nodes accept the parts but do not store them, which a wrong clock causes
- * @throws {@link TimeoutError} if nodes stay busy or out of reach; `cause` says why
+ * @throws an {@link InvalidArgumentError}, or {@link LimitExceededError} for a file that is too
+ * large, before any traffic
+ * @throws an {@link InvalidArgumentError} if the file is changed or deleted during the upload
+ * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if
+ * no node has a store
+ * @throws a {@link NotStoredError} if nodes accept the parts but do not store them, which a wrong
+ * clock causes
+ * @throws a {@link TimeoutError} if nodes stay busy or out of reach; `cause` says why
  * @throws a refusal of all nodes, such as {@link RemoteStatusError} with status 403, or the signal's own reason
  *
  * @example

@@ -75,7 +75,7 @@ export class Uploader {
   /** Set if a store refused the last search. It may have the parts that were not found. */
   #refusal: Error | undefined
 
-  /** @throws {@link LimitExceededError} if messages have no room for a part */
+  /** @throws a {@link LimitExceededError} if messages have no room for a part */
   constructor(init: UploaderInit) {
     const { maxMessageBytes = DEFAULT_MAX_MESSAGE_BYTES } = init.lightPush
     this.#init = init

@@ -66,7 +66,7 @@ export class FilterClient {
    * Creates a client. You do not need to close it, only its subscriptions.
    *
    * @param components - a light node, or `{ servicePeers }` from `createServicePeers`
-   * @throws {@link InvalidArgumentError} if it is neither
+   * @throws an {@link InvalidArgumentError} if it is neither
    */
   constructor(
     components: FilterComponents | OwnFilterComponents,
@@ -88,10 +88,10 @@ export class FilterClient {
    * Messages that do not decode are skipped, and reported to `onProgress`.
    *
    * @returns the subscription. Topics without a node are in its `state.missingTopics`, and are retried
-   * @throws {@link InvalidArgumentError} before any request
-   * @throws {@link NoUsablePeerError} if no node accepts any of the topics
-   * @throws {@link UnsupportedError} if your own libp2p has another handler for pushed messages
-   * @throws {@link ClosedError}, or the signal's own reason
+   * @throws an {@link InvalidArgumentError} before any request
+   * @throws a {@link NoUsablePeerError} if no node accepts any of the topics
+   * @throws an {@link UnsupportedError} if your own libp2p has another handler for pushed messages
+   * @throws a {@link ClosedError}, or the signal's own reason
    */
   subscribe<C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,
@@ -110,10 +110,10 @@ export class FilterClient {
    * @param options - `timeoutMs` is 10 s without progress by default; `onProgress` is called as long as the subscription is open
    * @returns once each topic has been accepted by one node or refused by all, or at the timeout. Topics without a node are listed
    * in `state.missingTopics` and retried in the background
-   * @throws {@link InvalidArgumentError} before any request
-   * @throws {@link NoUsablePeerError} if no node accepts any of the topics
-   * @throws {@link UnsupportedError} if your own libp2p has another handler for pushed messages
-   * @throws {@link ClosedError}, or the signal's own reason
+   * @throws an {@link InvalidArgumentError} before any request
+   * @throws a {@link NoUsablePeerError} if no node accepts any of the topics
+   * @throws an {@link UnsupportedError} if your own libp2p has another handler for pushed messages
+   * @throws a {@link ClosedError}, or the signal's own reason
    */
   subscribe<_C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,

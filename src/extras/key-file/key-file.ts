@@ -21,10 +21,10 @@ import { createPrivateFile, readPrivateFile } from './private-file.ts'
  * read, read the text yourself and call `toKeyPair(parseKey(text))`.
  *
  * @param file - a path or a `file:` URL; its folder must exist, on a file system with hard links
- * @throws {@link InvalidArgumentError} if that is not the name of a file
- * @throws {@link StorageError} if the file holds no private key, if other users have access to it, or if it cannot be read or written.
- * An existing file is never changed
- * @throws {@link StorageFullError} if there is no room for the file
+ * @throws an {@link InvalidArgumentError} if that is not the name of a file
+ * @throws a {@link StorageError} if the file holds no private key, if other users have access to
+ * it, or if it cannot be read or written. An existing file is never changed
+ * @throws a {@link StorageFullError} if there is no room for the file
  *
  * @example
  * ```ts
@@ -39,8 +39,9 @@ export async function loadKeyFile(file: string | URL): Promise<KeyPair> {
  * Creates a file for {@link loadKeyFile} with a key that you have already, from a backup or another device. Does nothing if the file has
  * this key.
  *
- * @throws {@link InvalidArgumentError} if it is not a private key
- * @throws {@link StorageError} if the file has another key, which stays; otherwise as {@link loadKeyFile}
+ * @throws an {@link InvalidArgumentError} if it is not a private key
+ * @throws a {@link StorageError} if the file has another key, which stays; otherwise as
+ * {@link loadKeyFile}
  */
 export async function saveKeyFile(file: string | URL, privateKey: Uint8Array): Promise<KeyPair> {
   const path = toPath(file)

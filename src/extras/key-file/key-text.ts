@@ -13,7 +13,7 @@ export function decodeText(bytes: Uint8Array): string {
 /**
  * Parses the text of a key file. A key that was copied from a link also starts with `#`, so that counts as a comment only beside other lines.
  *
- * @throws {@link InvalidArgumentError} as {@link parseKey}
+ * @throws an {@link InvalidArgumentError} as {@link parseKey}
  */
 export function parseKeyText(text: string): Uint8Array<ArrayBuffer> {
   return parseKey(text.replace(/^[ \t]*#.*$/gm, '').trim() || text)

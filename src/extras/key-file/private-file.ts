@@ -10,7 +10,7 @@ const GROUP_AND_OTHERS = 0o077
 /**
  * Reads a small file to which only its owner has access. Returns undefined if there is none.
  *
- * @throws {@link StorageError}
+ * @throws a {@link StorageError}
  */
 export async function readPrivateFile(path: string): Promise<Uint8Array | undefined> {
   try {
@@ -40,7 +40,7 @@ export async function readPrivateFile(path: string): Promise<Uint8Array | undefi
 /**
  * Creates a file that only its owner can read, unless it exists. Nobody sees it half written, also not after a crash.
  *
- * @throws {@link StorageError} or {@link StorageFullError}
+ * @throws a {@link StorageError} or {@link StorageFullError}
  */
 export async function createPrivateFile(path: string, text: string): Promise<void> {
   const draft = `${path}.${createRequestId(4)}.tmp`

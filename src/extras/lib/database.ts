@@ -55,7 +55,7 @@ export class Database {
   /**
    * Runs an operation. Operations start in the order of their calls.
    *
-   * @throws {@link StorageError} or {@link StorageFullError}
+   * @throws a {@link StorageError} or {@link StorageFullError}
    */
   async use<T>(operation: (database: IDBDatabase) => Promise<T>): Promise<T> {
     if (this.#lost !== undefined) {
@@ -171,7 +171,8 @@ export async function visitDatabase<T>(
 /**
  * Deletes a database. Every {@link Database} that has it open, in any tab, reports it as `deleted`.
  *
- * @throws {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the other tab lets go
+ * @throws a {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the
+ * other tab lets go
  */
 export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
   const start = async (): Promise<unknown> => await resultOf(indexedDB.deleteDatabase(name))

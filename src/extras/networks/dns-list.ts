@@ -45,7 +45,7 @@ export interface DnsListOptions {
  * need not be trusted.
  *
  * @param url - `enrtree://{public key}@{domain}`
- * @throws {@link InvalidArgumentError} if the URL is malformed
+ * @throws an {@link InvalidArgumentError} if the URL is malformed
  *
  * @example
  * ```ts

@@ -27,7 +27,7 @@ const SERVICE_BITS: readonly (readonly [number, Service])[] = [
  * Reads a node record (EIP-778) and checks its signature.
  *
  * @param text - `enr:` and the record in base64url
- * @throws {@link InvalidMessageError} if it is malformed or the signature is wrong
+ * @throws an {@link InvalidMessageError} if it is malformed or the signature is wrong
  */
 export function decodeNodeRecord(text: string): FoundNode {
   const entries = readVerifiedEntries(text)

@@ -25,8 +25,8 @@ export interface IndexedDbStorageOptions {
  * used, and again if the browser has closed it.
  *
  * @param name - of the database; use a different one for each network and account
- * @throws {@link InvalidArgumentError} for an empty name. Operations reject with {@link StorageError}, or with
- * {@link StorageFullError} if the disk or quota is full
+ * @throws an {@link InvalidArgumentError} for an empty name. Operations reject with
+ * {@link StorageError}, or with {@link StorageFullError} if the disk or quota is full
  *
  * @example
  * ```ts

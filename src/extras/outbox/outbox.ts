@@ -17,10 +17,12 @@ export interface Outbox {
    *
    * @param message - is copied
    * @returns the new entry, once it would survive a crash
-   * @throws {@link InvalidArgumentError} for an invalid message, or if the id belongs to a different message
-   * @throws {@link MessageTooLargeError}
-   * @throws {@link LimitExceededError} if the outbox is full
-   * @throws {@link StorageFullError}, {@link StorageError}, {@link ClosedError}, or the signal's reason
+   * @throws an {@link InvalidArgumentError} for an invalid message, or if the id belongs to a
+   * different message
+   * @throws a {@link MessageTooLargeError}
+   * @throws a {@link LimitExceededError} if the outbox is full
+   * @throws a {@link StorageFullError}, {@link StorageError}, {@link ClosedError}, or the signal's
+   * reason
    */
   enqueue(message: OutboxMessage, options?: EnqueueOptions): Promise<OutboxEntry>
   /** Returns an entry, unless it has been removed to make room. */
@@ -43,8 +45,8 @@ export interface Outbox {
    *
    * Recipients may see an `unknown` or `published` message twice, as with `restamp`.
    *
-   * @throws {@link InvalidArgumentError} if there is no such entry
-   * @throws {@link StorageError}, {@link ClosedError}
+   * @throws an {@link InvalidArgumentError} if there is no such entry
+   * @throws a {@link StorageError}, {@link ClosedError}
    */
   retry(id: string): Promise<void>
   /** Skips the pauses between retries. Happens automatically when the browser goes online or the page becomes visible. */
@@ -54,7 +56,7 @@ export interface Outbox {
   /**
    * Reads all entries from the storage again. Tabs tell each other about changes, so this is needed only if one may have crashed.
    *
-   * @throws {@link StorageError}, {@link ClosedError}
+   * @throws a {@link StorageError}, {@link ClosedError}
    */
   refresh(): Promise<void>
   /**
@@ -72,9 +74,10 @@ export function createOutbox(
 /**
  * Creates an outbox, and starts to send the entries in its storage unless another tab does so already. Close it when done.
  *
- * @throws {@link InvalidArgumentError} for invalid options, or if an option needs a missing component
- * @throws {@link StorageError} if the storage cannot be read
- * @throws {@link UnsupportedError} if the browser is too old
+ * @throws an {@link InvalidArgumentError} for invalid options, or if an option needs a missing
+ * component
+ * @throws a {@link StorageError} if the storage cannot be read
+ * @throws an {@link UnsupportedError} if the browser is too old
  *
  * @example
  * ```ts

@@ -48,7 +48,7 @@ export interface Receiver {
    * Calls a listener with each message of a topic that is published from now on. Missed messages come late, and not always in order.
    *
    * @param topic - without `pubsubTopic`, that is derived from `contentTopic` once a node answers
-   * @throws {@link InvalidArgumentError}, {@link ClosedError}
+   * @throws an {@link InvalidArgumentError}, {@link ClosedError}
    */
   subscribe<_C extends MaybeCodec = MaybeCodec>(
     topic: { readonly contentTopic: string; readonly pubsubTopic?: string | undefined },
@@ -80,7 +80,7 @@ export interface ReceiverSubscription {
  * Creates a {@link Receiver}. Unlike {@link createResume} it keeps no messages, and topics can come and go. Ten topics of a shard
  * share their store requests.
  *
- * @throws {@link InvalidArgumentError} for invalid options or missing components
+ * @throws an {@link InvalidArgumentError} for invalid options or missing components
  *
  * @example
  * ```ts

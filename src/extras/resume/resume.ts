@@ -40,8 +40,10 @@ export interface Resume extends DeprecatedResumeMethods {
    * What one store node returns is stored at once, and then compared with the others. The call waits for that, but only 10 s for a
    * silent node. It has no timeout by default.
    *
-   * @throws {@link NoUsablePeerError} if no store node answers; messages that were read before are stored
-   * @throws {@link StorageError}, {@link StorageFullError}, {@link ClosedError}, {@link TimeoutError} or the signal's reason
+   * @throws a {@link NoUsablePeerError} if no store node answers; messages that were read before
+   * are stored
+   * @throws a {@link StorageError}, {@link StorageFullError}, {@link ClosedError},
+   * {@link TimeoutError} or the signal's reason
    */
   run(options?: CallOptions<ResumeProgress>): Promise<ResumeResult & void>
   /**
@@ -66,7 +68,7 @@ export interface Resume extends DeprecatedResumeMethods {
 /**
  * Creates a {@link Resume} for some topics. It does nothing until one of its methods is called, and needs no closing.
  *
- * @throws {@link InvalidArgumentError} for invalid options or missing components
+ * @throws an {@link InvalidArgumentError} for invalid options or missing components
  * @see WAKU-STORE-SYNC, Store Resume
  *
  * @example

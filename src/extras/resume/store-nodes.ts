@@ -162,7 +162,7 @@ export class StoreNodes {
    * Asks the best nodes at once. Unless the app has lowered their number, it also asks as many from the top of the app's list, since one
    * that has failed would never get its rank back.
    *
-   * @throws {@link NoUsablePeerError} if all have failed
+   * @throws a {@link NoUsablePeerError} if all have failed
    */
   async askAll(ask: Ask<unknown>, waiting: Waiting, signal: AbortSignal): Promise<Answers> {
     const { isUrgent, needsFirst } = waiting

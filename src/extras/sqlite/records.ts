@@ -16,7 +16,8 @@ export function encode(value: unknown): Uint8Array {
 /**
  * Reads a record. Earlier releases wrote the version of their runtime, so one file may have several.
  *
- * @throws {@link StorageError} with the reason `newer-schema` if neither this package nor the runtime knows its version
+ * @throws a {@link StorageError} with the reason `newer-schema` if neither this package nor the
+ * runtime knows its version
  */
 export function decode(bytes: Uint8Array): unknown {
   const [version, native] = [readVersion(bytes), findNativeVersion()]

@@ -16,10 +16,12 @@ export interface SqliteStorage extends ChannelStorage {
    * replaces an older file in one step, so a failure or a crash leaves that one whole. The process does nothing else while it copies.
    *
    * @param target - a path or a `file:` URL; its folder must exist
-   * @throws {@link InvalidArgumentError} if that is not the name of a file, or is the file of this storage
-   * @throws {@link StorageError} with the reason `blocked` if the target is in use, or another process uses this storage, and `failed`
-   * if the storage has no file yet or the target cannot be written
-   * @throws {@link StorageFullError} if there is no room for the copy
+   * @throws an {@link InvalidArgumentError} if that is not the name of a file, or is the file of
+   * this storage
+   * @throws a {@link StorageError} with the reason `blocked` if the target is in use, or another
+   * process uses this storage, and `failed` if the storage has no file yet or the target cannot be
+   * written
+   * @throws a {@link StorageFullError} if there is no room for the copy
    *
    * @example
    * ```ts
@@ -42,7 +44,7 @@ export interface SqliteStorage extends ChannelStorage {
  * if there is room for a copy.
  *
  * @param file - a path or a `file:` URL. The file is created, readable only by its owner; its folder must exist
- * @throws {@link InvalidArgumentError} if that is not the name of a file
+ * @throws an {@link InvalidArgumentError} if that is not the name of a file
  *
  * @example
  * ```ts

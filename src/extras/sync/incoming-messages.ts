@@ -95,7 +95,7 @@ export class IncomingMessages {
    * Accepts a message for the next {@link IncomingMessages.store}.
    *
    * @returns why it was rejected, or undefined
-   * @throws {@link LimitExceededError} if the session received too many messages or bytes
+   * @throws a {@link LimitExceededError} if the session received too many messages or bytes
    */
   accept(
     pubsubTopic: string,

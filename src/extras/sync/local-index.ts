@@ -13,7 +13,7 @@ export interface LocalIndex {
   /**
    * Returns an index that covers a window: this one, or a new one read from the archive if the window starts earlier.
    *
-   * @throws {@link LimitExceededError} if the window has more messages than an index may hold
+   * @throws a {@link LimitExceededError} if the window has more messages than an index may hold
    */
   select(window: SyncWindow, signal: AbortSignal): Promise<SyncIndex>
   /** Stops following the archive. */

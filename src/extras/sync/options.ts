@@ -179,7 +179,7 @@ export type SyncSettings = SyncPlatform & {
   readonly given: Pick<SyncOptions, 'timeoutMs' | 'replyTimeoutMs' | 'transferIdleMs'>
 }
 
-/** @throws {@link InvalidArgumentError} naming the invalid option */
+/** @throws an {@link InvalidArgumentError} naming the invalid option */
 export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): SyncSettings {
   const { platform, ...given } = options
   const defaults = {
@@ -248,7 +248,7 @@ export async function withReplyTimeout<T>(
   )
 }
 
-/** @throws {@link InvalidArgumentError} naming the component that is missing */
+/** @throws an {@link InvalidArgumentError} naming the component that is missing */
 export function assertComponents({ node, archive }: SyncComponents): void {
   assertMethod('components.node.streamHost', node?.streamHost, 'handle', node)
   assertMethod('components.archive', archive, 'walkKeys')

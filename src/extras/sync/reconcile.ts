@@ -57,7 +57,8 @@ interface Comparison extends Pick<SyncResult, 'rounds' | 'sentBytes' | 'received
  * Compares the archives and tells `incoming` what is missing. A peer closes the stream without an answer if it cannot read the
  * payload layout, so each layout is tried in turn, the most likely one first.
  *
- * @throws {@link ProtocolViolationError} with the detail `no-answer` if the peer answers in none of them
+ * @throws a {@link ProtocolViolationError} with the detail `no-answer` if the peer answers in none
+ * of them
  */
 export async function reconcile(
   context: SyncContext,

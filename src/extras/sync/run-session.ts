@@ -31,8 +31,9 @@ const MAX_CLOCK_LEAD_MS = 60_000
  * Runs a session with a peer: compares the archives, then transfers the differences both ways.
  *
  * @param opened - the session, if the peer started it
- * @throws {@link UnsupportedError}, {@link ConnectionError}, {@link TimeoutError}, {@link ProtocolViolationError},
- * {@link InvalidMessageError} or {@link LimitExceededError} if the peer fails; the archive's error; or the signal's reason
+ * @throws an {@link UnsupportedError}, {@link ConnectionError}, {@link TimeoutError},
+ * {@link ProtocolViolationError}, {@link InvalidMessageError} or {@link LimitExceededError} if the
+ * peer fails; the archive's error; or the signal's reason
  */
 export async function runSession(
   context: SyncContext,

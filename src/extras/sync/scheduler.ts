@@ -61,13 +61,14 @@ export class Scheduler {
    * Syncs with a random peer, and with another one if it fails. Resolves with a mismatch only if no other peer gives a better
    * result.
    *
-   * @throws {@link NoUsablePeerError} with a reason for each peer, the archive's error, or the signal's reason
+   * @throws a {@link NoUsablePeerError} with a reason for each peer, the archive's error, or the
+   * signal's reason
    */
   async syncWithAny(window: SyncWindow, call: SessionCall): Promise<SyncResult> {
     return await this.#syncWithFirst(await this.#findPeers(call.signal), window, call)
   }
 
-  /** @throws {@link NoUsablePeerError} if no peer offers sync */
+  /** @throws a {@link NoUsablePeerError} if no peer offers sync */
   async #findPeers(signal: AbortSignal): Promise<string[]> {
     const { node, settings } = this.#context
     if (listKnownPeers(node).size === 0) {
@@ -191,7 +192,7 @@ export class PeerBackoff {
 /**
  * Returns the period to compare. By default, that is `rangeMs` without the newest `jitterMs`.
  *
- * @throws {@link InvalidArgumentError} if the period is empty or starts before 1970
+ * @throws an {@link InvalidArgumentError} if the period is empty or starts before 1970
  */
 export function toWindow(
   { now, rangeMs, jitterMs }: SyncSettings,

@@ -41,7 +41,8 @@ export async function serveLookup(
  * Answers a store query by hash. Refuses all other queries.
  *
  * @param archive - undefined if the peer may not ask
- * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the request does not decode; the archive's error
+ * @throws an {@link InvalidMessageError} or {@link LimitExceededError} if the request does not
+ * decode; the archive's error
  * @see 13/WAKU2-STORE
  */
 export async function answerLookup(

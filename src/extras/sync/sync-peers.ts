@@ -74,8 +74,8 @@ export function isReferenceAgent(agent: string): boolean {
  * Opens a stream to a peer and frames it. Connects to a service node first if necessary.
  *
  * @param maxBytes - the largest frame to read
- * @throws {@link UnsupportedError} if the peer does not support the protocol, {@link ConnectionError} if it is unreachable, or the
- * signal's reason
+ * @throws an {@link UnsupportedError} if the peer does not support the protocol,
+ * {@link ConnectionError} if it is unreachable, or the signal's reason
  */
 export async function openFrames(
   node: SyncNode,

@@ -53,8 +53,9 @@ export interface Sync {
   /**
    * Runs one session now. A peer that sends too much, takes too long or breaks the protocol fails, and another one is tried.
    *
-   * @throws {@link NoUsablePeerError} with a reason for each peer that was tried; with `peer`, the error of that peer
-   * @throws {@link TimeoutError}, {@link ClosedError}, or the signal's own reason
+   * @throws a {@link NoUsablePeerError} with a reason for each peer that was tried; with `peer`,
+   * the error of that peer
+   * @throws a {@link TimeoutError}, {@link ClosedError}, or the signal's own reason
    */
   syncNow(options?: SyncNowOptions): Promise<SyncResult>
   /** Calls a listener for the events of all sessions, including sessions that peers start. Returns a function that removes the listener. */
@@ -67,8 +68,9 @@ export interface Sync {
  * Keeps an archive in sync with peers (Waku Sync). It compares the messages of the last hour with those of a random peer
  * and transfers the differences both ways: now, after every reconnection, and every five minutes.
  *
- * @throws {@link InvalidArgumentError} for an invalid option; the archive's error if it cannot be read
- * @throws {@link UnsupportedError} if your own libp2p is older than 3.0
+ * @throws an {@link InvalidArgumentError} for an invalid option; the archive's error if it cannot
+ * be read
+ * @throws an {@link UnsupportedError} if your own libp2p is older than 3.0
  *
  * @example
  * ```ts

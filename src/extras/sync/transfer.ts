@@ -86,8 +86,9 @@ function toFrame(
 /**
  * Receives the messages that a peer transfers, until it closes the stream.
  *
- * @throws {@link ProtocolViolationError} if there is no session with the peer
- * @throws {@link LimitExceededError} if the peer sends more than the session accepts, or too many messages are rejected
+ * @throws a {@link ProtocolViolationError} if there is no session with the peer
+ * @throws a {@link LimitExceededError} if the peer sends more than the session accepts, or too many
+ * messages are rejected
  * @throws the error of the stream or the archive, or the signal's reason
  */
 export async function receiveMessages(

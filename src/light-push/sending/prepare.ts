@@ -34,7 +34,7 @@ const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
 /**
  * Checks the arguments of a push and copies the message, before any I/O.
  *
- * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}
+ * @throws an {@link InvalidArgumentError}, {@link MessageTooLargeError}
  */
 export function checkMessage(
   message: OutgoingMessage,
@@ -85,7 +85,7 @@ export function checkMessage(
 /**
  * Like {@link checkMessage}, for a push with a codec. Returns a promise only if the codec does.
  *
- * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}, or what the codec throws
+ * @throws an {@link InvalidArgumentError}, {@link MessageTooLargeError}, or what the codec throws
  */
 export function encodeData(
   message: OutgoingData<unknown>,
@@ -117,7 +117,7 @@ export function encodeData(
 /**
  * Copies a message, and checks its fields and its size.
  *
- * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}
+ * @throws an {@link InvalidArgumentError}, {@link MessageTooLargeError}
  */
 export function copyMessage(message: OutgoingMessage, settings: PushSettings): WakuMessage {
   const { payload, contentTopic, timestamp, meta, version, ephemeral } = message

@@ -91,7 +91,7 @@ export class Push {
   #mayAskSecond = true
   #pauses = 0
 
-  /** @throws {@link InvalidArgumentError} for an invalid signal or timeout */
+  /** @throws an {@link InvalidArgumentError} for an invalid signal or timeout */
   constructor(
     peers: ServicePeers,
     settings: PushSettings,
@@ -460,7 +460,7 @@ export class Push {
    * Asks a node to publish the message.
    *
    * @returns true if the node published the message, otherwise undefined
-   * @throws {@link ClosedError}
+   * @throws a {@link ClosedError}
    */
   async #ask(slot: Slot, message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
     const { peer } = slot

@@ -9,7 +9,7 @@ import { createMiniHost } from './mini-host.ts'
  * `streamHost` has only what its type lists. There is no debug log, and `newStream` has no progress events. Like libp2p, the host checks
  * the peer id in an address.
  *
- * @throws {@link InvalidArgumentError} for options that are invalid or conflict
+ * @throws an {@link InvalidArgumentError} for options that are invalid or conflict
  *
  * @example
  * ```ts

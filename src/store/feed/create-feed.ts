@@ -28,7 +28,7 @@ import type { FeedFor, FeedOptions, Infer, TwoWayFeed } from './types.ts'
  *
  * @template Given - inferred from `options`. If you specify `T`, the result is a plain {@link Feed}
  * @param store - without one, the feed only shows `initialPage`, as when rendering on a server
- * @throws {@link InvalidArgumentError}
+ * @throws an {@link InvalidArgumentError}
  *
  * @example
  * ```ts
@@ -90,7 +90,7 @@ export function createFeed<T>(
 /**
  * Checks the arguments of a feed, except for its initial page.
  *
- * @throws {@link InvalidArgumentError}
+ * @throws an {@link InvalidArgumentError}
  */
 export function toFeedSettings<T>(
   criteria: Omit<StoreCriteria, 'timeEnd'>,

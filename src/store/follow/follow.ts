@@ -91,7 +91,7 @@ interface Start extends Pick<ReaderInit, 'isWanted' | 'last'> {
 /**
  * Checks the arguments of {@link StoreClient.follow}, and returns its messages.
  *
- * @throws {@link InvalidArgumentError}
+ * @throws an {@link InvalidArgumentError}
  */
 export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   const {
@@ -111,7 +111,10 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   return poll(init, new FollowWindow(start.timeStart, overlapMs, init.now), start)
 }
 
-/** @throws {@link InvalidArgumentError} if the criteria or the filter do not suit a call that waits for new messages */
+/**
+ * @throws an {@link InvalidArgumentError} if the criteria or the filter do not suit a call that
+ * waits for new messages
+ */
 export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undefined): void {
   if (criteria.timeEnd !== undefined) {
     throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow() or a feed')

@@ -52,7 +52,7 @@ export interface SubQuery {
 /**
  * Validates the values of criteria.
  *
- * @throws {@link InvalidArgumentError} naming the invalid field
+ * @throws an {@link InvalidArgumentError} naming the invalid field
  */
 export function normalizeCriteria(input: StoreCriteria): Criteria {
   const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = input
@@ -79,7 +79,7 @@ export function normalizeCriteria(input: StoreCriteria): Criteria {
  * Splits criteria into requests: one for each pubsub topic and ten content topics. Content topics are never sent
  * without their pubsub topic (13/WAKU2-STORE).
  *
- * @throws {@link InvalidArgumentError} if a pubsub topic cannot be derived
+ * @throws an {@link InvalidArgumentError} if a pubsub topic cannot be derived
  */
 export function toSubQueries(
   { contentTopics, pubsubTopic }: Criteria,

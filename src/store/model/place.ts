@@ -37,7 +37,7 @@ export function placeAtTime(timestamp: bigint): Place {
  * Finds the place that an option stands for.
  *
  * @param side - applies if the target is a message
- * @throws {@link InvalidArgumentError} for a damaged anchor, or a value of another type
+ * @throws an {@link InvalidArgumentError} for a damaged anchor, or a value of another type
  */
 export function toPlace(target: DecodedTarget, side: number, parameter: string): Place {
   if (typeof target === 'bigint' || isDate(target)) {

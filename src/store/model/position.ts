@@ -189,7 +189,8 @@ export function encodePosition({ digest, node, last, recent }: WalkPosition): st
  * Decodes a token.
  *
  * @param digest - the digest of the current criteria and direction
- * @throws {@link InvalidArgumentError} if it is not a token of {@link encodePosition}, or belongs to other criteria
+ * @throws an {@link InvalidArgumentError} if it is not a token of {@link encodePosition}, or
+ * belongs to other criteria
  */
 export function decodePosition(token: string, digest: string): WalkPosition {
   const position = parseToken(token)

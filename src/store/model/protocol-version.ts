@@ -72,9 +72,9 @@ export interface StoreProtocol {
   /**
    * Decodes the answer.
    *
-   * @throws {@link RemoteStatusError} for any status except success
-   * @throws {@link InvalidMessageError}, {@link LimitExceededError} or {@link ProtocolViolationError} for an invalid
-   * answer
+   * @throws a {@link RemoteStatusError} for any status except success
+   * @throws an {@link InvalidMessageError}, {@link LimitExceededError} or
+   * {@link ProtocolViolationError} for an invalid answer
    */
   decode(bytes: Uint8Array<ArrayBuffer>, context: PageContext): RawPage
   /**

@@ -161,8 +161,9 @@ export interface Choice {
  * 3. a node that has not failed
  * 4. a node that could not be reached, once more
  *
- * @throws {@link NoUsablePeerError} or the only failure, if no node is left
- * @throws {@link UnsupportedError} if only the node with the cursors could continue, and it is gone
+ * @throws a {@link NoUsablePeerError} or the only failure, if no node is left
+ * @throws an {@link UnsupportedError} if only the node with the cursors could continue, and it is
+ * gone
  */
 export function chooseNode(
   { candidates, protocols, peerId, split }: Choices,

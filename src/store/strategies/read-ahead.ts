@@ -11,7 +11,7 @@ const MAX_PAGES = 100
  *
  * @param pages - how many pages to hold or request in addition to the current one, 0 to 100
  * @param strategy - fetches the pages. Default: page by page
- * @throws {@link InvalidArgumentError} for any other number of pages, or an invalid `strategy`
+ * @throws an {@link InvalidArgumentError} for any other number of pages, or an invalid `strategy`
  *
  * @example
  * ```ts

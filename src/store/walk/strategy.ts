@@ -39,7 +39,7 @@ export interface WalkStrategy<Page extends MessagePage = MessagePage> {
   readonly begin: (init: WalkInit) => AsyncGenerator<Page>
 }
 
-/** @throws {@link InvalidArgumentError} if the value is not a strategy */
+/** @throws an {@link InvalidArgumentError} if the value is not a strategy */
 export function assertStrategy(strategy: WalkStrategy | null): void {
   if (typeof strategy?.begin !== 'function') {
     throw new InvalidArgumentError('strategy', 'must be a strategy, such as sources(2)')

@@ -52,7 +52,7 @@ export class LinePeer<Ready> {
   /**
    * Sends a command.
    *
-   * @throws {@link PeerError} with the program's error message
+   * @throws a {@link PeerError} with the program's error message
    */
   async call<Result>(cmd: string, args: object = {}): Promise<Result> {
     const id = ++this.#lastId

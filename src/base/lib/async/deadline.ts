@@ -72,7 +72,7 @@ export class Deadline implements Work {
    * @param operation - named in the {@link TimeoutError}
    * @param defaultTimeoutMs - used if the options have no `timeoutMs`. Only this one is renewed
    * @param closing - ends the call too
-   * @throws {@link InvalidArgumentError} for invalid options
+   * @throws an {@link InvalidArgumentError} for invalid options
    */
   static start(
     operation: string,
@@ -323,7 +323,7 @@ export async function until(
 /**
  * Checks a timeout.
  *
- * @throws {@link InvalidArgumentError} unless it is a positive number or `Infinity`
+ * @throws an {@link InvalidArgumentError} unless it is a positive number or `Infinity`
  */
 export function assertTimeoutMs(timeoutMs: number, parameter = 'timeoutMs'): void {
   if (typeof timeoutMs !== 'number' || !(timeoutMs > 0)) {

@@ -134,7 +134,8 @@ export class Admissions {
    * Dials a node until it admits a connection, or no other key is left to try. If the caller gives up, the next call waits for the same
    * connection.
    *
-   * @throws {@link ConnectionError} if the node turns us away, what `dial` throws, or the signal's own reason
+   * @throws a {@link ConnectionError} if the node turns us away, what `dial` throws, or the
+   * signal's own reason
    */
   async dial(
     peer: Peer,

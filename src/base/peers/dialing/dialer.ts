@@ -141,7 +141,7 @@ export class Dialer {
  * Tries nodes in order until one succeeds, see {@link race}.
  *
  * @param onFailure - called when a node fails
- * @throws {@link NoUsablePeerError} with the reason of each node, or the signal's own reason
+ * @throws a {@link NoUsablePeerError} with the reason of each node, or the signal's own reason
  */
 export async function firstOf<T>(
   peers: readonly Peer[],
@@ -173,8 +173,8 @@ export async function firstOf<T>(
  * Dials the addresses of a node in order until one answers, see {@link race}.
  *
  * @param timeoutMs - for each address
- * @throws {@link TimeoutError} if the only address does not answer, {@link ConnectionError} with the reason for each address,
- * or the signal's own reason
+ * @throws a {@link TimeoutError} if the only address does not answer, {@link ConnectionError} with
+ * the reason for each address, or the signal's own reason
  */
 export async function dialFirst(
   libp2p: Pick<Libp2p, 'dial'>,

@@ -69,7 +69,8 @@ export class Discovery {
   /**
    * Waits until there are nodes besides the known ones, then runs a task that tries them. The search goes on until the task ends.
    *
-   * @throws {@link NoUsablePeerError} if no further node is found, what the task throws, or the signal's own reason
+   * @throws a {@link NoUsablePeerError} if no further node is found, what the task throws, or the
+   * signal's own reason
    */
   async withMore<T>(
     known: readonly Peer[],

@@ -40,7 +40,7 @@ export function servicesOf(protocols: readonly string[]): readonly Service[] {
 /**
  * Checks the name of a service.
  *
- * @throws {@link InvalidArgumentError} if there is no such service
+ * @throws an {@link InvalidArgumentError} if there is no such service
  */
 export function assertService(service: Service): void {
   const names = SERVICES.map(([name]) => name)

@@ -78,10 +78,10 @@ export async function sendRequest(
  * Opens a stream, writes one frame and reads one frame. A response is read even if writing failed: a node that limits its
  * rate answers before it reads.
  *
- * @throws {@link UnsupportedError} if the node speaks none of the protocols
- * @throws {@link ConnectionError} if the connection or stream breaks
- * @throws {@link LimitExceededError} if the response is longer than `maxResponseBytes`
- * @throws {@link ProtocolViolationError} if the length of the response is malformed
+ * @throws an {@link UnsupportedError} if the node speaks none of the protocols
+ * @throws a {@link ConnectionError} if the connection or stream breaks
+ * @throws a {@link LimitExceededError} if the response is longer than `maxResponseBytes`
+ * @throws a {@link ProtocolViolationError} if the length of the response is malformed
  * @throws the signal's own reason, or what `encode` throws
  */
 export async function exchange(

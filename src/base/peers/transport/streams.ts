@@ -8,7 +8,7 @@ export const MAX_LINGERING_STREAMS = 8
 /**
  * Opens a stream with the first of the protocols that the node speaks. The caller must limit the number of streams.
  *
- * @throws {@link UnsupportedError}, {@link ConnectionError}, or the signal's own reason
+ * @throws an {@link UnsupportedError}, {@link ConnectionError}, or the signal's own reason
  */
 export async function openStream(
   connection: Connection,

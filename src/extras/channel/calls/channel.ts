@@ -61,9 +61,9 @@ const SAVING_MS = 3_000
 /**
  * Opens a channel. Resolves when the messages in this browser are loaded, without waiting for the network.
  *
- * @throws {@link InvalidArgumentError} for wrong options
- * @throws {@link StorageError} if the database cannot be opened
- * @throws {@link UnsupportedError} if the browser is too old
+ * @throws an {@link InvalidArgumentError} for wrong options
+ * @throws a {@link StorageError} if the database cannot be opened
+ * @throws an {@link UnsupportedError} if the browser is too old
  *
  * @example
  * ```ts

@@ -8,8 +8,8 @@ import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
  * Logs out: closes the channels of a storage in all tabs, and deletes its messages, unsent ones too, and the key pair `{name}/keys`.
  *
  * @param name - the `storage` of {@link openChannel}
- * @throws {@link StorageError} with the reason `blocked` if a frozen tab keeps a database open. The browser deletes it when that tab
- * wakes up or is closed
+ * @throws a {@link StorageError} with the reason `blocked` if a frozen tab keeps a database open.
+ * The browser deletes it when that tab wakes up or is closed
  *
  * @example
  * ```ts

@@ -28,7 +28,8 @@ interface Target {
  * their copies. Works whether the channels are open or not, and also with a full quota.
  *
  * @param storage - the `storage` of {@link openChannel}
- * @throws {@link StorageError}; with the reason `blocked` if a frozen tab or another process holds the topic. Call it again later
+ * @throws a {@link StorageError}; with the reason `blocked` if a frozen tab or another process
+ * holds the topic. Call it again later
  *
  * @example
  * ```ts
@@ -53,7 +54,8 @@ export async function forgetTopic(
  * Works also with a full quota.
  *
  * @param storage - the `storage` of {@link openChannel}
- * @throws {@link StorageError}; with the reason `blocked` if a frozen tab or another process holds the consumer. Call it again later
+ * @throws a {@link StorageError}; with the reason `blocked` if a frozen tab or another process
+ * holds the consumer. Call it again later
  *
  * @example
  * ```ts

@@ -24,7 +24,7 @@ export interface StoredTopic {
  * Lists the topics of a storage, sorted by name, whether their channels are open or not.
  *
  * @param storage - the `storage` of {@link openChannel}
- * @throws {@link StorageError} if it cannot be read
+ * @throws a {@link StorageError} if it cannot be read
  *
  * @example
  * ```ts

@@ -9,7 +9,7 @@ import { visitStorage } from './visit-storage.ts'
 /**
  * Opens a channel again, unless its topic or its storage has been deleted since. Another user may have the storage by now.
  *
- * @throws {@link StorageError} with the reason `lost`, or as {@link openChannel}
+ * @throws a {@link StorageError} with the reason `lost`, or as {@link openChannel}
  */
 export async function reopenChannel<T>(
   contentTopic: string,

@@ -35,7 +35,7 @@ export interface DeletionOptions<T> {
  * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time.
  * If the message or its edits have not been sent yet, they are held back, and leave only if you cancel the deletion.
  *
- * @throws {@link InvalidArgumentError} for wrong options
+ * @throws an {@link InvalidArgumentError} for wrong options
  *
  * @example
  * ```ts

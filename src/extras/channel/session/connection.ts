@@ -111,7 +111,7 @@ export class Connection implements LeaderWork {
   /**
    * The clients of the current node.
    *
-   * @throws {@link ConnectionError} if there is no node
+   * @throws a {@link ConnectionError} if there is no node
    */
   get clients(): Clients {
     if (this.#clients === undefined) {

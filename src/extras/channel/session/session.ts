@@ -55,7 +55,7 @@ export const tabSessions: Sessions = /* @__PURE__ */ new Map()
 /**
  * Joins the session of a storage, or opens one.
  *
- * @throws {@link StorageError}
+ * @throws a {@link StorageError}
  */
 export async function joinSession(sessions: Sessions, init: SessionInit): Promise<Session> {
   const last = sessions.get(init.name)

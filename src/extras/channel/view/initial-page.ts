@@ -49,7 +49,7 @@ export type Rows<T> = Map<string, Row<T>>
 /**
  * Returns the messages of `initialPage` that the channel would list, each with its best copy.
  *
- * @throws {@link InvalidArgumentError} if it is not a page with decoded messages
+ * @throws an {@link InvalidArgumentError} if it is not a page with decoded messages
  */
 export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>): Rows<T> {
   const { initialPage, pubsubTopic, ownSigner, pageSize = Infinity, history } = options

@@ -89,8 +89,9 @@ export class SyncIndex {
    * Adds a message. Do not add ephemeral ones: no peer stores them.
    *
    * @returns false if the message is in the index already
-   * @throws {@link InvalidArgumentError} if the time is negative or exceeds 63 bits, or the hash is not 32 bytes long
-   * @throws {@link LimitExceededError} if the index is full
+   * @throws an {@link InvalidArgumentError} if the time is negative or exceeds 63 bits, or the hash
+   * is not 32 bytes long
+   * @throws a {@link LimitExceededError} if the index is full
    */
   insert(id: SyncId, topics: SyncTopics): boolean {
     const entry = this.#toKey(id.timestamp, id.hash)

@@ -119,7 +119,7 @@ export class SyncSession {
   #outcome: SyncOutcome = 'in-sync'
   #hasEnded = false
 
-  /** @throws {@link InvalidArgumentError} if the window is narrower than 8 ns */
+  /** @throws an {@link InvalidArgumentError} if the window is narrower than 8 ns */
   constructor(init: SyncSessionInit) {
     const { pubsubTopics, contentTopics } = init.filter
     this.#init = {
@@ -141,7 +141,7 @@ export class SyncSession {
   /**
    * Starts the session as initiator and returns the first payload.
    *
-   * @throws {@link InvalidArgumentError} if the layout cannot express the filter
+   * @throws an {@link InvalidArgumentError} if the layout cannot express the filter
    */
   open(): Uint8Array<ArrayBuffer> {
     const { filter, window, layout = 'topics' } = this.#init
@@ -160,10 +160,10 @@ export class SyncSession {
    * Processes a payload of the peer. If {@link SyncSession.open} was not called, the first payload starts the session as
    * responder.
    *
-   * @throws {@link InvalidMessageError} if the payload does not decode
-   * @throws {@link ProtocolViolationError} with the detail `window` for a range outside of the window, `empty` for a first payload
-   * without ranges, `over` for a payload after the end
-   * @throws {@link LimitExceededError} if the peer exceeds a limit of the options
+   * @throws an {@link InvalidMessageError} if the payload does not decode
+   * @throws a {@link ProtocolViolationError} with the detail `window` for a range outside of the
+   * window, `empty` for a first payload without ranges, `over` for a payload after the end
+   * @throws a {@link LimitExceededError} if the peer exceeds a limit of the options
    */
   process(bytes: Uint8Array): SyncStep {
     this.#count(bytes.length)
@@ -249,7 +249,8 @@ export class SyncSession {
  * Returns the layout of a peer's first payload, and the overlap of its ranges with the served period. Without an overlap, the window
  * is the whole served period.
  *
- * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the payload does not decode
+ * @throws an {@link InvalidMessageError} or {@link LimitExceededError} if the payload does not
+ * decode
  */
 export function toServedWindow(
   first: Uint8Array,
