@@ -3,7 +3,7 @@ import type { TimeInput } from '../../base/lib/time.ts'
 import type { Identity } from '../../base/message/identity.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 
-/** Options of every archive call. */
+/** Options that every archive call accepts. */
 export interface ArchiveCallOptions {
   /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
@@ -11,11 +11,20 @@ export interface ArchiveCallOptions {
 
 /** A message in an archive. */
 export interface ArchivedMessage extends StoredMessage {
-  /** True if a store node has the message. Otherwise it was only pushed live, or only added by the app. */
+  /**
+   * True if a store node has the message. Otherwise, the message was only received live or added by
+   * the app.
+   */
   readonly isConfirmed?: boolean | undefined
-  /** True if the message was missing when its time range was compared with a store node, so the user may have read past it. */
+  /**
+   * True if the message was found to be missing when its time range was compared with a store node.
+   * The user may already have read past it.
+   */
   readonly isLate?: boolean | undefined
-  /** Set if a channel has replaced an impossible timestamp by the time of arrival: the hash of the message as it was received. */
+  /**
+   * The hash of the message as it was originally received. Only set if a channel replaced the
+   * message's impossible timestamp with its arrival time.
+   */
   readonly originalHash?: Uint8Array | undefined
   /**
    * Set if a channel has erased the payload, because the author has deleted the message.
@@ -28,73 +37,91 @@ export interface ArchivedMessage extends StoredMessage {
 /** Options of {@link Archive.putMany}. */
 export interface PutOptions extends ArchiveCallOptions {
   /**
-   * Messages that a store node has, whether they are new or stored here already. Sets {@link ArchivedMessage.isConfirmed} in the same
-   * transaction.
+   * The messages that a store node is known to have, whether they are new or already in the
+   * archive. Their {@link ArchivedMessage.isConfirmed} flag is set in the same transaction.
    */
   readonly confirmed?: readonly { readonly messageHash: Uint8Array }[] | undefined
   /**
-   * Small values to store in the same transaction as the messages, by key. Any structured-cloneable value is allowed;
-   * `undefined` deletes the mark.
+   * Marks to store in the same transaction as the messages. A mark is a small value that is saved
+   * under a key. Any structured-cloneable value is allowed, and `undefined` deletes the mark.
    */
   readonly marks?: Readonly<Record<string, unknown>> | undefined
   /**
-   * Functions that change a {@link Coverage} in the same transaction, by its name. They are synchronous and have no side effects,
-   * because they may run twice. If one throws, nothing is stored.
+   * Functions that update {@link Coverage} records in the same transaction, keyed by coverage name.
+   * They must be synchronous and free of side effects, because they may run twice. If any of them
+   * throws, nothing is stored.
    */
   readonly coverage?: Readonly<Record<string, CoverageUpdate>> | undefined
 }
 
-/** Computes the new coverage from the current one, which is undefined if there is none yet. */
+/** Computes the new coverage from the current coverage, which is undefined if none exists yet. */
 export type CoverageUpdate = (coverage: Coverage | undefined) => Coverage | undefined
 
 /**
- * Records which parts of the history of some topics an archive contains. It is saved with the messages, and {@link Archive.prune}
- * cuts it in the same transaction.
+ * Records which parts of the message history an archive contains for a set of topics. Coverage is
+ * saved together with the messages, and {@link Archive.prune} trims it in the same transaction in
+ * which it removes messages.
  */
 export interface Coverage {
-  /** The archive should contain everything from this time on, in nanoseconds. */
+  /** The time from which the archive should contain every message, in nanoseconds. */
   readonly since: bigint
-  /** Ranges in which the archive has every message that a store node had when it was asked. Sorted, without overlaps. */
+  /**
+   * The time ranges for which the archive has every message that a store node had when it was
+   * queried. The ranges are sorted and don't overlap.
+   */
   readonly compared: readonly TimeRange[]
-  /** Ranges that were compared again with all store nodes, when no message could arrive late any more. */
+  /**
+   * The time ranges that were compared again with all store nodes, once no more late messages could
+   * arrive.
+   */
   readonly settled: readonly TimeRange[]
 }
 
-/** A position in the archive's order: by timestamp, then by message hash. Every message is a valid position. */
+/**
+ * A position in the archive, which is ordered by timestamp and then by message hash. You can use
+ * any message as a position.
+ */
 export interface ArchivePosition {
-  /** Nanoseconds. @default 0n */
+  /** The timestamp, in nanoseconds. @default 0n */
   readonly timestamp?: bigint | undefined
-  /** 32 bytes. */
+  /** The 32-byte message hash. */
   readonly messageHash: Uint8Array
 }
 
-/** Filter and direction of {@link Archive.walk}. Every message matches an empty filter. */
+/** The filter and direction for {@link Archive.walk}. An empty filter matches every message. */
 export interface ArchiveCriteria {
-  /** Matches any of these topics. An empty list matches all. */
+  /** Matches messages on any of these content topics. An empty list matches all topics. */
   readonly contentTopics?: readonly string[] | undefined
-  /** Matches one pubsub topic. */
+  /** Matches only messages on this pubsub topic. */
   readonly pubsubTopic?: string | undefined
-  /** Inclusive. */
+  /** The start of the time range (inclusive). */
   readonly timeStart?: TimeInput | undefined
-  /** Exclusive. */
+  /** The end of the time range (exclusive). */
   readonly timeEnd?: TimeInput | undefined
-  /** Continues after this position, in the direction of the walk. The message at the position is not repeated. */
+  /**
+   * Resumes after this position, in the direction of iteration. The message at the position itself
+   * is not returned.
+   */
   readonly after?: ArchivePosition | undefined
-  /** `forward` is oldest first. @default 'forward' */
+  /**
+   * The order of the results: `forward` is oldest first, and `backward` is newest first.
+   *
+   * @default 'forward'
+   */
   readonly direction?: 'forward' | 'backward' | undefined
 }
 
-/** A message without its content. */
+/** The fields that identify an archived message, without its content. */
 export interface ArchiveKey {
-  /** Nanoseconds; 0 if the message has no timestamp. */
+  /** The timestamp in nanoseconds, or 0 if the message has no timestamp. */
   readonly timestamp: bigint
-  /** 32 bytes. */
+  /** The 32-byte message hash. */
   readonly messageHash: Uint8Array<ArrayBuffer>
   readonly pubsubTopic: string
   readonly contentTopic: string
 }
 
-/** Which messages {@link Archive.prune} removes. At least one limit is required. */
+/** Limits that determine which messages {@link Archive.prune} removes. At least one is required. */
 export interface PruneLimits {
   /** Removes all messages older than this. */
   readonly before?: TimeInput | undefined
@@ -103,38 +130,43 @@ export interface PruneLimits {
 }
 
 /**
- * A local store of messages that apps read, and that resume and sync fill.
+ * A local database of messages. `createResume` and `createSync` write to it, and your app reads
+ * from it.
  *
- * Messages are identified by their hash. The archive does not compute it again, so only store messages whose hash has been
- * verified, as the clients of this package do. After {@link Archive.close}, every call rejects with {@link ClosedError}.
+ * Messages are identified by their hash. The archive doesn't recompute hashes, so only store
+ * messages whose hash has been verified. This package's clients verify hashes for you.
+ *
+ * After {@link Archive.close}, every call rejects with a {@link ClosedError}.
  */
 export interface Archive {
   /**
-   * Stores messages and marks in one transaction. Skips ephemeral messages and messages that are stored already. Concurrent
-   * calls may share a transaction.
+   * Stores messages and marks in a single transaction. Ephemeral messages and messages that are
+   * already stored are skipped. Concurrent calls may share a transaction.
    *
-   * @returns the messages that were new, in the given order
-   * @throws an {@link InvalidArgumentError} before anything is stored
-   * @throws a {@link StorageFullError} if the disk or quota is full; nothing of this call is stored
-   * @throws a {@link StorageError} if the database cannot be written
-   * @throws the signal's reason; the messages may have been stored anyway
+   * @returns the messages that were new, in the order in which they were passed
+   * @throws an {@link InvalidArgumentError} if an argument is invalid. Nothing is stored.
+   * @throws a {@link StorageFullError} if the disk is full or the quota is exceeded. Nothing from
+   * this call is stored.
+   * @throws a {@link StorageError} if writing to the database fails
+   * @throws the signal's reason if the call is aborted. The messages may have been stored anyway.
    */
   putMany(
     messages: readonly (StoredMessage & Pick<ArchivedMessage, 'isLate' | 'originalHash'>)[],
     options?: PutOptions
   ): Promise<StoredMessage[]>
-  /** Tells for each hash whether its message is stored. */
+  /** Checks, for each hash, whether the corresponding message is in the archive. */
   has(hashes: readonly Uint8Array[], options?: ArchiveCallOptions): Promise<boolean[]>
-  /** Returns the message of each hash, or undefined where it is not stored. */
+  /** Returns the message for each hash, or undefined if that message is not in the archive. */
   get(
     hashes: readonly Uint8Array[],
     options?: ArchiveCallOptions
   ): Promise<(ArchivedMessage | undefined)[]>
   /**
-   * Iterates over messages by timestamp, then by hash, and returns each one once. Reads in batches of bounded size. Messages
-   * that are added or removed during the walk may or may not be returned.
+   * Iterates over messages, ordered by timestamp and then by hash. Each message is returned once,
+   * and messages are read in batches of limited size. Messages that are added or removed during
+   * iteration may or may not be returned.
    *
-   * @throws an {@link InvalidArgumentError} synchronously
+   * @throws an {@link InvalidArgumentError}, synchronously, if the criteria are invalid
    */
   walk(criteria?: ArchiveCriteria, options?: ArchiveCallOptions): AsyncGenerator<ArchivedMessage>
   /** Like {@link Archive.walk}, but returns only timestamps, hashes and topics. */
@@ -142,7 +174,7 @@ export interface Archive {
   /** Counts all messages. */
   count(options?: ArchiveCallOptions): Promise<number>
   /**
-   * Removes old messages, and cuts each {@link Coverage} accordingly.
+   * Removes old messages, and trims each {@link Coverage} to match.
    *
    * @returns the number of messages removed
    */
@@ -151,25 +183,31 @@ export interface Archive {
   getCoverage(name: string, options?: ArchiveCallOptions): Promise<Coverage | undefined>
   /** Returns the value of a mark, or undefined if it is not set. */
   getMark(key: string, options?: ArchiveCallOptions): Promise<unknown>
-  /** Sets a mark without storing messages; `undefined` deletes it. */
+  /**
+   * Sets a mark (a small value saved under a key) without storing any messages. Pass `undefined` to
+   * delete the mark.
+   */
   setMark(key: string, value: unknown, options?: ArchiveCallOptions): Promise<void>
   /**
-   * Calls a listener with every batch of new messages, whichever tab stored them, sorted as by {@link Archive.walk}. Messages
-   * that another tab stored right before it crashed may not be reported; a walk finds them.
+   * Calls a listener with each batch of new messages, no matter which tab stored them. Each batch
+   * is sorted in the same order as {@link Archive.walk}.
    *
-   * @returns removes the listener
+   * Messages that another tab stored just before it crashed may not be reported, but `walk` still
+   * finds them.
+   *
+   * @returns a function that removes the listener
    */
   onAdd(listener: (messages: readonly ArchivedMessage[]) => void): () => void
   /**
-   * Calls a listener with messages that {@link Archive.onAdd} has reported before, and that are confirmed now, whichever tab noticed
-   * it.
+   * Calls a listener when messages that {@link Archive.onAdd} reported earlier are confirmed to be
+   * on a store node, no matter which tab confirmed them.
    *
-   * @returns removes the listener
+   * @returns a function that removes the listener
    */
   onConfirm(listener: (messages: readonly ArchivedMessage[]) => void): () => void
   /**
-   * Waits for messages that are being stored, ends all other calls with {@link ClosedError}, and closes the database. Can be
-   * called more than once.
+   * Closes the database. Waits for pending writes to finish, and rejects all other calls with a
+   * {@link ClosedError}. Safe to call more than once.
    */
   close(): Promise<void>
 }

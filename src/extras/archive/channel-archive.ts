@@ -3,75 +3,120 @@ import type { StoredMessage } from '../../base/message/message.ts'
 import type { DatabaseOptions } from '../lib/database.ts'
 import type { Archive, ArchivedMessage, ArchiveKey, Coverage } from './archive.ts'
 
-/** Records that a message has arrived. It is written in the same transaction as the message, and outlives it. */
+/**
+ * A record of a message's arrival. It is written in the same transaction as the message, and is
+ * kept after the message is removed.
+ */
 export interface Receipt extends ArchiveKey {
-  /** The order of arrival in its content topic: 1, 2, 3. Messages of one transaction are numbered by timestamp. */
+  /**
+   * The message's arrival number within its content topic, starting at 1. Messages that are stored
+   * in the same transaction are numbered in timestamp order.
+   */
   readonly seq: number
-  /** What all copies of the message share; see {@link ChannelArchiveInit.identify}. */
+  /** The id that all copies of the message share. See {@link ChannelArchiveInit.identify}. */
   readonly id: string
-  /** What else {@link ChannelArchive.findReceipts} finds it by, such as the second id of a message for a public key. */
+  /**
+   * Additional ids that {@link ChannelArchive.findReceipts} can find this receipt by, such as the
+   * second id of a message that was encrypted for a public key.
+   */
   readonly names?: readonly string[] | undefined
-  /** The size of the payload. */
+  /** The size of the payload, in bytes. */
   readonly sizeBytes: number
-  /** By the local clock. 0 if the message was stored before the archive kept receipts. */
+  /**
+   * When the message arrived, according to the local clock. The value is 0 if the message was
+   * stored before the archive started keeping receipts.
+   */
   readonly arrivedAtMs: number
-  /** True if a channel has ever decoded the message, false if all that tried have failed. */
+  /**
+   * True if any channel has ever decoded the message, or false if every channel that tried has
+   * failed.
+   */
   readonly isDecoded?: boolean | undefined
-  /** Makes the next decoding cheaper; see `MemoSlot`. The archive deletes it with the payload. */
+  /**
+   * Cached data that makes the message faster to decode next time (see `MemoSlot`). The archive
+   * deletes it along with the payload.
+   */
   readonly memo?: Uint8Array | undefined
-  /** `isDecoded` was false before it became true. */
+  /**
+   * True if the message failed to decode at first but was decoded later, so `isDecoded` changed
+   * from false to true.
+   */
   readonly isDecodedLate?: boolean | undefined
-  /** The consumers that could not decode the message, and try again at their next start. */
+  /** The consumers that failed to decode the message. They try again the next time they start. */
   readonly refusedBy?: readonly string[] | undefined
-  /** The message has an `originalHash`, so its timestamp is not its author's. */
+  /**
+   * True if the message has an `originalHash`, which means that its timestamp is not the one its
+   * author set.
+   */
   readonly isRedated?: boolean | undefined
-  /** When the message was removed. If it is fetched again, it gets a second receipt. */
+  /** When the message was removed. If the message is fetched again, it gets a second receipt. */
   readonly prunedAtMs?: number | undefined
   /**
-   * {@link Archive.has} still says true for the removed message, so that comparisons do not fetch it again. It is undecodable, or
-   * its time is still compared for a consumer.
+   * If true, {@link Archive.has} still reports the message as present even though it was removed,
+   * so that comparisons with store nodes don't fetch it again. This is set for messages that fail
+   * to decode, and for messages whose time range is still being compared for a consumer.
    */
   readonly isDropped?: boolean | undefined
-  /** The user has removed the message. Each further copy gets such a receipt instead of being stored. */
+  /**
+   * True if the user removed the message. Any copy that arrives later also gets a receipt with this
+   * flag, and is not stored.
+   */
   readonly isRemoved?: boolean | undefined
-  /** See {@link ArchivedMessage.erased}. */
+  /**
+   * Set if a channel erased the payload because the author deleted the message. See
+   * {@link ArchivedMessage.erased}.
+   */
   readonly erased?: Identity | undefined
-  /** The message deletes another one, which may be yet to come. */
+  /** True if the message deletes another message, which may not have arrived yet. */
   readonly isDeletion?: boolean | undefined
 }
 
-/** Functions that compute new marks from the current ones, by key. They may run twice. */
+/**
+ * Functions that update marks, indexed by mark key. Each function computes the new value from the
+ * current value, and may run twice.
+ */
 export type MarkUpdates = Readonly<Record<string, (mark: unknown) => unknown>>
 
-/** Which receipts of a content topic to read. */
+/** Selects which of a content topic's receipts to read. */
 export interface ReceiptQuery {
   readonly contentTopic: string
-  /** @default 0 */
+  /** Returns only receipts whose `seq` is greater than this. @default 0 */
   readonly afterSeq?: number | undefined
-  /** Returns only the first ones. */
+  /** The maximum number of receipts to return, starting with the earliest. */
   readonly limit?: number | undefined
 }
 
-/** New receipts of a content topic. Their messages are at the same indices, if they are in memory anyway. */
+/**
+ * Reports new receipts on a content topic. If the corresponding messages are already in memory,
+ * they are included at the same indices.
+ */
 export type ArrivalEvent = [
   contentTopic: string,
   receipts: readonly Receipt[],
   messages?: readonly ArchivedMessage[] | undefined
 ]
 
-/** The archive of channels, which also keeps a {@link Receipt} of each message. */
+/** The archive that channels use. It also keeps a {@link Receipt} for each message. */
 export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
-  /** Returns receipts in order of arrival. Without a query, returns those of all topics. */
+  /**
+   * Returns receipts in order of arrival. If you omit the query, returns the receipts for all
+   * topics.
+   */
   receipts(query?: ReceiptQuery): Promise<Receipt[]>
-  /** Returns the receipts that have one of these ids or {@link Receipt.names}, in order of arrival. */
+  /**
+   * Returns the receipts whose `id` or {@link Receipt.names} match any of these ids, in order of
+   * arrival.
+   */
   findReceipts(contentTopic: string, ids: readonly string[]): Promise<Receipt[]>
-  /** Returns the highest {@link Receipt.seq} that a topic has ever had, or 0. */
+  /** Returns the highest {@link Receipt.seq} ever assigned on a topic, or 0 if there is none. */
   lastSeq(contentTopic: string): Promise<number>
   /**
-   * Changes receipts, every coverage and some marks in one transaction. Removes the message of each receipt that gains `prunedAtMs`,
-   * and the payload of each that gains `erased`.
+   * Updates the given receipts, every coverage and the given marks in a single transaction. If the
+   * update adds `prunedAtMs` to a receipt, its message is removed. If it adds `erased`, the
+   * message's payload is removed.
    *
-   * @param update - gets the receipt as it is stored now; returns undefined to forget that of a removed message
+   * @param update - a function that receives the currently stored receipt and returns the new one.
+   * It can return undefined to delete the receipt of a removed message.
    */
   updateReceipts(
     receipts: readonly Pick<Receipt, 'contentTopic' | 'seq'>[],
@@ -79,21 +124,27 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
     updateCoverage?: (coverage: Coverage, name: string) => Coverage,
     marks?: MarkUpdates
   ): Promise<void>
-  /** How much room to hold back, because removing a message has to write as well. */
+  /** How much storage space to reserve, because even removing a message requires a write. */
   readonly reserveBytes?: number
-  /** Overwrites what is left of deleted data in a file. */
+  /** Overwrites any traces of deleted data that remain in the database file. */
   scrub?(): Promise<void>
-  /** Returns the marks whose keys start with a prefix. */
+  /** Returns all marks whose keys start with the given prefix. */
   getMarks(prefix: string): Promise<Map<string, unknown>>
-  /** Like {@link Archive.onAdd}, but reads no messages. */
+  /** Like {@link Archive.onAdd}, but reports receipts and doesn't read the messages. */
   onArrival(listener: (...event: ArrivalEvent) => void): () => void
 }
 
-/** What a {@link ChannelArchive} is opened with. */
+/** Options for opening a {@link ChannelArchive}. */
 export interface ChannelArchiveInit {
-  /** Returns a short text that is the same for all copies of a message. It is stored, so it is part of the format. Never throws. */
+  /**
+   * Returns a short string that is the same for all copies of a message. The string is persisted,
+   * so it is part of the storage format. This function must not throw.
+   */
   readonly identify: (message: StoredMessage) => string
-  /** After `cleared`, the archive goes on, empty. After any other loss, every call rejects with the error. */
+  /**
+   * Called when the database is lost. If it was `cleared`, the archive keeps working but is empty.
+   * After any other kind of loss, every call rejects with the error.
+   */
   readonly onLost?: DatabaseOptions['onLost']
 }
 

@@ -1,12 +1,12 @@
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { Archive, ArchiveCallOptions } from './archive.ts'
 
-/** @deprecated Use the listener of {@link Archive.onAdd}. */
+/** @deprecated Use the listener type of {@link Archive.onAdd} instead. */
 export type AdditionListener = (messages: readonly StoredMessage[]) => void
 
-/** The archives of this package also have these methods of an earlier release. */
+/** Methods from an earlier release that this package's archives still provide. */
 export interface EarlierArchiveMethods {
-  /** @deprecated Use {@link Archive.onAdd}. */
+  /** @deprecated Use {@link Archive.onAdd} instead. */
   subscribe(listener: AdditionListener, options?: ArchiveCallOptions): () => void
 }
 

@@ -39,28 +39,36 @@ import { walkMessages } from './walk-chunks.ts'
 
 /** Options of {@link createIndexedDbArchive}. */
 export interface IndexedDbArchiveOptions {
-  /** How long to wait until another tab closes an older version of the database, in milliseconds. @default 10000 */
+  /**
+   * How long to wait for another tab to close an older version of the database, in milliseconds.
+   *
+   * @default 10000
+   */
   readonly timeoutMs?: number | undefined
-  /** Aborts the opening. */
+  /** Aborts the attempt to open the archive. */
   readonly signal?: AbortSignal | undefined
-  /** Called once if the database is deleted or upgraded by a newer version of the app. Afterwards every call rejects with this error. */
+  /**
+   * Called once if the database is deleted, or if a newer version of the app upgrades it. After
+   * that, every call rejects with the same error.
+   */
   readonly onLost?: ((error: StorageError) => void) | undefined
 }
 
-/** @deprecated Use {@link IndexedDbArchiveOptions}. */
+/** @deprecated Use {@link IndexedDbArchiveOptions} instead. */
 export type IndexedDbArchiveInit = IndexedDbArchiveOptions
 
 /** Default options of {@link createIndexedDbArchive}. */
 export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
 
 /**
- * Opens an archive in IndexedDB, in a page or a worker. Any number of tabs can share it.
+ * Opens an archive in IndexedDB. It works in pages and workers, and any number of tabs can share
+ * it.
  *
- * @param name - of the database; use a different one for each network and account
- * @throws a {@link StorageError} if the database cannot be opened; `reason` is `unavailable`,
- * `newer-schema`, `blocked` or `failed`
- * @throws a {@link StorageFullError} if there is no room to upgrade it
- * @throws the signal's reason
+ * @param name - the database name. Use a different name for each network and account.
+ * @throws a {@link StorageError} if the database cannot be opened. Its `reason` is `unavailable`,
+ * `newer-schema`, `blocked` or `failed`.
+ * @throws a {@link StorageFullError} if there is not enough space to upgrade the database
+ * @throws the signal's reason if the call is aborted
  *
  * @example
  * ```ts

@@ -24,7 +24,8 @@ import {
 } from './input.ts'
 
 /**
- * Creates an archive in memory, for tests, for Node, and for apps that keep no messages.
+ * Creates an in-memory archive. Use it in tests, in Node.js, and in apps that don't persist
+ * messages.
  *
  * @example
  * ```ts

@@ -21,39 +21,51 @@ import { readLifetime } from './lifetime.ts'
 import { Memos } from './memos.ts'
 import { readStamp } from './stamp.ts'
 
-/** Keys of a room, which everybody with `key` can read. */
+/** The keys for a room. Everyone who has `key` can read the room's messages. */
 export interface RoomKeys {
-  /** 32 bytes. */
+  /** The room's shared 32-byte symmetric key. */
   readonly key: Uint8Array
-  /** Signs the messages of this user. */
+  /** The private key used to sign the current user's messages. */
   readonly signingKey?: Uint8Array | undefined
 }
 
-/** Keys of a conversation between two people. Both sign their messages, and messages from others are not accepted. */
+/**
+ * The keys for a conversation between two people. Both people sign their messages, and messages
+ * from anyone else are rejected.
+ */
 export interface ConversationKeys {
-  /** The private key of this user. */
+  /** The current user's private key. */
   readonly privateKey: Uint8Array
   /** The other person's public key. */
   readonly publicKey: Uint8Array
 }
 
-/** The key of an inbox: anybody may write to its public key, signed or not. An inbox only receives. */
+/**
+ * The key for an inbox. Anyone can send signed or unsigned messages to the matching public key. An
+ * inbox can receive messages but can't send them.
+ */
 export interface InboxKeys {
-  /** The private key of this user. */
+  /** The current user's private key. */
   readonly privateKey: Uint8Array
-  /** With a public key it is a conversation, and `undefined` is refused. */
+  /**
+   * Must be omitted. Passing a public key creates a conversation instead of an inbox, and an
+   * explicit `undefined` is rejected.
+   */
   readonly publicKey?: never
 }
 
 /**
- * Encrypts the payloads of another codec. Signed messages have a `signer`. Each message is tied to its topic and its time of
- * writing, so that a replay does not pass for a new message. With {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
+ * Wraps a codec so that its payloads are encrypted. Signed messages have a `signer` when they are
+ * decoded. Each message is bound to its topic and to the time it was written, so a replay can't be
+ * mistaken for a new message.
  *
- * Messages that cannot be decrypted count as `undecodable`. In an inbox or a conversation, messages for other key pairs do not cause a
- * `status.error`.
+ * Messages that cannot be decrypted count as `undecodable`. In an inbox or a conversation, messages
+ * that are meant for other key pairs don't set `status.error`.
  *
- * @throws an {@link InvalidArgumentError} for a key of the wrong length or form
- * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * If you pass {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
+ *
+ * @throws an {@link InvalidArgumentError} if a key has an invalid length or format
+ * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost
  *
  * @example
  * ```ts

@@ -35,29 +35,36 @@ export interface EncryptOptions {
   readonly key?: Uint8Array | undefined
   /** The public key of the recipient. */
   readonly publicKey?: Uint8Array | undefined
-  /** Signs the message, so that readers know its author. */
+  /** The private key to sign the message with, so that readers can identify its author. */
   readonly signingKey?: Uint8Array | undefined
 }
 
 /** Options of {@link decrypt}. Pass either `key` or `privateKey`. */
 export interface DecryptOptions {
-  /** The symmetric key that the message was encrypted with, 32 bytes. */
+  /** The 32-byte symmetric key that the message was encrypted with. */
   readonly key?: Uint8Array | undefined
   /** The private key of the recipient. */
   readonly privateKey?: Uint8Array | undefined
-  /** Also decrypts messages that you encrypted to this public key and signed with `privateKey`. */
+  /**
+   * The other person's public key. Pass it to also decrypt messages that you encrypted for this key
+   * and signed with `privateKey`.
+   */
   readonly publicKey?: Uint8Array | undefined
 }
 
-/** The encrypted parts of a message, for {@link LightPushClient.push}. */
+/**
+ * The message fields that {@link encrypt} returns, ready to pass to {@link LightPushClient.push}.
+ */
 export type EncryptedPayload = Required<Pick<WakuMessage, 'payload' | 'version'>>
 
 /**
- * Encrypts a payload as 26/WAKU2-PAYLOAD describes, version 1. Other Waku libraries can read it.
+ * Encrypts a payload using version 1 of the 26/WAKU2-PAYLOAD format, which other Waku libraries can
+ * read.
  *
- * @throws a {@link MessageTooLargeError} for 16 MiB or more, which the format cannot hold
- * @throws an {@link InvalidArgumentError} for a key of the wrong length or form
- * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * @throws a {@link MessageTooLargeError} if the payload is 16 MiB or larger, which the format
+ * doesn't support
+ * @throws an {@link InvalidArgumentError} if a key has an invalid length or format
+ * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost
  *
  * @example
  * ```ts
@@ -109,14 +116,16 @@ export async function sealEnvelope(
 }
 
 /**
- * Decrypts the payload of a message. It does not detect replays. A signed message takes one or two milliseconds, and an unsigned one a
- * twentieth of that.
+ * Decrypts the payload of a message. This function does not detect replays.
  *
- * @returns the payload, and the public key of its signer if it is signed
- * @throws a {@link DecryptionError} if the message is not encrypted, was encrypted with another
- * key, or was altered or encrypted again
- * @throws an {@link InvalidArgumentError} for a key of the wrong length or form
- * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ * Decrypting a signed message takes one or two milliseconds. An unsigned message is about 20 times
+ * faster.
+ *
+ * @returns the payload, and the signer's public key if the message is signed
+ * @throws a {@link DecryptionError} if the message is not encrypted, was encrypted with a different
+ * key, or was altered or re-encrypted
+ * @throws an {@link InvalidArgumentError} if a key has an invalid length or format
+ * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost
  *
  * @example
  * ```ts

@@ -7,11 +7,13 @@ import { assertPrivateKey, createKeyPair, type KeyPair, toKeyPair } from './keys
 type PrivateKey = KeyPair['privateKey']
 
 /**
- * Loads the user's key pair from IndexedDB, and creates it on the first visit. Every script of the page's origin can read it.
+ * Loads the user's key pair from IndexedDB, creating it on the first visit. Any script on the
+ * page's origin can read the key pair.
  *
- * Browsers may delete it. Let the user keep `formatKey(privateKey)`, for {@link restoreKeyPair}.
+ * Browsers may delete stored data, so let the user save the output of `formatKey(privateKey)` as a
+ * backup, which you can restore with {@link restoreKeyPair}.
  *
- * @param name - of the database
+ * @param name - the database name
  * @throws a {@link StorageError} or {@link StorageFullError} if the key cannot be read or stored
  */
 export async function loadKeyPair(name: string): Promise<KeyPair> {
@@ -19,9 +21,11 @@ export async function loadKeyPair(name: string): Promise<KeyPair> {
 }
 
 /**
- * Replaces the key pair that {@link loadKeyPair} returns with one from a backup. The previous one is lost.
+ * Restores a key pair from a backup, replacing the key pair that {@link loadKeyPair} returns. The
+ * previous key pair is lost.
  *
- * @throws an {@link InvalidArgumentError} if it is not a private key; the stored one then stays
+ * @throws an {@link InvalidArgumentError} if `privateKey` is not a valid private key. The stored
+ * key pair is left unchanged.
  * @throws a {@link StorageError} or {@link StorageFullError} if the key cannot be stored
  */
 export async function restoreKeyPair(name: string, privateKey: Uint8Array): Promise<KeyPair> {

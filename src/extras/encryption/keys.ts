@@ -17,28 +17,33 @@ const KEY_LENGTHS: readonly number[] = [KEY_BYTES, 33, PUBLIC_KEY_BYTES]
 /** Rounds of PBKDF2 in {@link deriveKey}. */
 const DERIVATION_ROUNDS = 600_000
 
-/** A private key and the public key that belongs to it. */
+/** A private key and its corresponding public key. */
 export interface KeyPair {
-  /** 32 bytes. */
+  /** The 32-byte private key. */
   readonly privateKey: Uint8Array<ArrayBuffer>
-  /** 65 bytes: uncompressed, as other Waku libraries write it. */
+  /** The 65-byte public key, in the uncompressed format that other Waku libraries use. */
   readonly publicKey: Uint8Array<ArrayBuffer>
 }
 
-/** Creates a random key for messages that everybody with this key can read. */
+/**
+ * Creates a random symmetric key. Anyone who has the key can read the messages encrypted with it.
+ */
 export function createKey(): Uint8Array<ArrayBuffer> {
   return crypto.getRandomValues(new Uint8Array(KEY_BYTES))
 }
 
-/** Creates a random key pair, to sign messages or to receive messages that only one person can read. */
+/**
+ * Creates a random key pair. Use it to sign messages, or to receive messages that only its owner
+ * can read.
+ */
 export function createKeyPair(): KeyPair {
   return toKeyPair(secp256k1.utils.randomSecretKey())
 }
 
 /**
- * Returns the key pair of a private key.
+ * Derives the full key pair from a private key.
  *
- * @throws an {@link InvalidArgumentError} if it is not a private key
+ * @throws an {@link InvalidArgumentError} if `privateKey` is not a valid private key
  */
 export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
   assertPrivateKey('privateKey', privateKey)
@@ -47,12 +52,13 @@ export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
 }
 
 /**
- * Derives a key from a passphrase, with PBKDF2-SHA-256 and 600,000 rounds. This takes a few tenths of a second, to slow down
- * brute-force attacks.
+ * Derives a key from a passphrase, using PBKDF2-SHA-256 with 600,000 iterations. This deliberately
+ * takes a few tenths of a second, to slow down brute-force attacks.
  *
- * @param contentTopic - the salt: the same passphrase gives a different key for each topic
- * @throws an {@link InvalidArgumentError} for empty text
- * @throws an {@link UnsupportedError} in a page over plain http
+ * @param contentTopic - the content topic, which is used as the salt, so the same passphrase
+ * produces a different key for each topic
+ * @throws an {@link InvalidArgumentError} if the passphrase or the content topic is empty
+ * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost
  */
 export async function deriveKey(
   passphrase: string,
@@ -75,9 +81,10 @@ export async function deriveKey(
 }
 
 /**
- * Formats a key as text. In a link, put it after the `#`, because browsers do not send that part to servers.
+ * Formats a key as a string. If you include the key in a link, put it after the `#`, because
+ * browsers do not send that part to servers.
  *
- * @throws an {@link InvalidArgumentError} for anything else
+ * @throws an {@link InvalidArgumentError} if the argument is not a key
  */
 export function formatKey(key: Uint8Array): string {
   const isCompressed = key?.length === 33 && (key[0] === 2 || key[0] === 3)
@@ -91,9 +98,10 @@ export function formatKey(key: Uint8Array): string {
 }
 
 /**
- * Parses a key that {@link formatKey} has formatted, or one in hex or base64. Ignores white space, quotes and a leading `#`.
+ * Parses a key from the output of {@link formatKey}, or from a hex or base64 string. Whitespace,
+ * quotes and a leading `#` are ignored.
  *
- * @throws an {@link InvalidArgumentError} for anything else
+ * @throws an {@link InvalidArgumentError} if the text is not a key in one of these formats
  */
 export function parseKey(text: string): Uint8Array<ArrayBuffer> {
   assertText('text', text)

@@ -45,10 +45,10 @@ export interface FilterClient {
 }
 
 /**
- * Receives messages as soon as service nodes relay them.
+ * Receives live messages as soon as service nodes relay them.
  *
- * A node never repeats a push that failed, so messages can be missing. The store has them: read it as well, or let `createResume` do
- * both.
+ * A service node never retries a failed delivery, so you may miss messages. Store nodes have the
+ * missed messages, so query the store as well, or use `createResume`, which does both.
  *
  * @see 12/WAKU2-FILTER
  *
@@ -63,10 +63,10 @@ export class FilterClient {
   readonly #closing: AbortSignal | undefined
 
   /**
-   * Creates a client. You do not need to close it, only its subscriptions.
+   * Creates a filter client. The client doesn't need to be closed, but its subscriptions do.
    *
    * @param components - a light node, or `{ servicePeers }` from `createServicePeers`
-   * @throws an {@link InvalidArgumentError} if it is neither
+   * @throws an {@link InvalidArgumentError} if `components` is neither of these
    */
   constructor(
     components: FilterComponents | OwnFilterComponents,
@@ -84,14 +84,18 @@ export class FilterClient {
   }
 
   /**
-   * Subscribes to your data, until you close the subscription. Each message is delivered once.
-   * Messages that do not decode are skipped, and reported to `onProgress`.
+   * Subscribes to live messages and decodes them with a codec, until you close the subscription.
+   * Each message is delivered once. Messages that fail to decode are skipped and reported to
+   * `onProgress`.
    *
-   * @returns the subscription. Topics without a node are in its `state.missingTopics`, and are retried
-   * @throws an {@link InvalidArgumentError} before any request
-   * @throws a {@link NoUsablePeerError} if no node accepts any of the topics
-   * @throws an {@link UnsupportedError} if your own libp2p has another handler for pushed messages
-   * @throws a {@link ClosedError}, or the signal's own reason
+   * @returns the subscription. Topics that no service node is serving are listed in its
+   * `state.missingTopics` and retried in the background.
+   * @throws an {@link InvalidArgumentError} if an argument is invalid, before any request is sent
+   * @throws a {@link NoUsablePeerError} if no service node accepts any of the topics
+   * @throws an {@link UnsupportedError} if your own libp2p instance already has another handler for
+   * pushed messages
+   * @throws a {@link ClosedError} if the light node is closed
+   * @throws the signal's reason if the call is aborted
    */
   subscribe<C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,
@@ -103,17 +107,23 @@ export class FilterClient {
     options: WithCodec<FilterOptions, C>
   ): Promise<FilterSubscription>
   /**
-   * Subscribes to messages. Each one is delivered once, even if several nodes push it. Until the subscription is closed, nodes that
-   * fail are replaced, and subscriptions that nodes forget are renewed.
+   * Subscribes to live messages. Each message is delivered once, even if several service nodes push
+   * it. Until you close the subscription, the client replaces service nodes that fail, and
+   * resubscribes if a service node forgets the subscription.
    *
-   * @param onMessage - called with each message. Errors that it throws are ignored
-   * @param options - `timeoutMs` is 10 s without progress by default; `onProgress` is called as long as the subscription is open
-   * @returns once each topic has been accepted by one node or refused by all, or at the timeout. Topics without a node are listed
-   * in `state.missingTopics` and retried in the background
-   * @throws an {@link InvalidArgumentError} before any request
-   * @throws a {@link NoUsablePeerError} if no node accepts any of the topics
-   * @throws an {@link UnsupportedError} if your own libp2p has another handler for pushed messages
-   * @throws a {@link ClosedError}, or the signal's own reason
+   * @param onMessage - the callback to call with each message. Any errors that it throws are
+   * ignored.
+   * @param options - the subscription options. `timeoutMs` defaults to an idle timeout of 10 s, and
+   * `onProgress` is called for as long as the subscription is open.
+   * @returns the subscription, once each topic has been accepted by one service node or rejected by
+   * all of them, or once the timeout expires. Topics that no service node is serving are listed in
+   * `state.missingTopics` and retried in the background.
+   * @throws an {@link InvalidArgumentError} if an argument is invalid, before any request is sent
+   * @throws a {@link NoUsablePeerError} if no service node accepts any of the topics
+   * @throws an {@link UnsupportedError} if your own libp2p instance already has another handler for
+   * pushed messages
+   * @throws a {@link ClosedError} if the light node is closed
+   * @throws the signal's reason if the call is aborted
    */
   subscribe<_C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,

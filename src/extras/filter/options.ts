@@ -12,41 +12,57 @@ export const FILTER_DEFAULTS = {
 /** The dependencies of a {@link FilterClient}. A light node provides all of them. */
 export interface FilterComponents extends ClientComponents {
   readonly filterHost: FilterHost
-  /** The peer ids of the connected nodes. One of them stands in at once for a node whose connection has ended. */
+  /**
+   * The peer ids of the connected service nodes. When the connection to a service node is lost, one
+   * of these nodes takes over immediately.
+   */
   readonly connectedPeers?: readonly string[] | undefined
-  /** Reports when a service node disconnects, so that its subscription can be renewed at once. */
+  /**
+   * Reports when a service node disconnects, so that its subscription can be renewed immediately.
+   */
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
   ): () => void
 }
 
-/** What a {@link FilterClient} needs of an app that has its own libp2p: the result of `createServicePeers`. */
+/**
+ * The dependencies of a {@link FilterClient} in an app that uses its own libp2p instance. They come
+ * from `createServicePeers`.
+ */
 export type OwnFilterComponents = ClientComponents &
   Partial<FilterComponents> & {
-    /** Not used. It is allowed so that one object serves filter and sync. */
+    /** Unused. It is accepted so that you can pass the same object to both filter and sync. */
     readonly streamHost?: StreamHost
   }
 
-/** Which messages to receive. */
+/** Selects which messages to receive. */
 export interface FilterCriteria {
-  /** Messages with one of these topics. There is no limit to their number. */
+  /** The content topics to subscribe to. There is no limit on the number of topics. */
   readonly contentTopics: readonly string[]
-  /** @default derived from each content topic */
+  /**
+   * The pubsub topic (shard) to subscribe on. By default, it is derived from each content topic.
+   */
   readonly pubsubTopic?: string | undefined
 }
 
 /** Progress events of an open subscription. Later versions may add new kinds. */
 export type FilterProgress =
-  /** A node accepted topics. */
+  /** A service node accepted a subscription to some topics. */
   | ProgressEvent<'filter:subscribed', FilterNodeTopics>
-  /** A node refused topics. Another node is asked for them. */
+  /** A service node rejected some topics. The client tries another node for them. */
   | ProgressEvent<'filter:refused', FilterNodeTopics & { readonly error: Error }>
-  /** A node cannot be reached, does not answer, or does not push. Another node takes its place. */
+  /**
+   * A service node is unreachable, isn't responding, or isn't pushing messages. Another node takes
+   * its place.
+   */
   | ProgressEvent<'filter:node-failed', { readonly peerId: string; readonly error: Error }>
-  /** A node pushed something that does not decode or was not subscribed to, or a stream broke in the middle of a message. */
+  /**
+   * A service node pushed a message that fails to decode or doesn't match a subscription, or a
+   * stream broke in the middle of a message.
+   */
   | ProgressEvent<'filter:push-rejected', { readonly peerId: string; readonly error: Error }>
 
-/** The topics that a node accepted or refused. */
+/** The topics that a service node accepted or rejected. */
 export interface FilterNodeTopics {
   readonly peerId: string
   readonly contentTopics: readonly string[]
@@ -54,30 +70,44 @@ export interface FilterNodeTopics {
 
 /** Options of {@link FilterClient.subscribe}. */
 export interface FilterOptions extends CallOptions<FilterProgress> {
-  /** Number of nodes that push each topic at the same time, if enough nodes are available. @default 2 */
+  /**
+   * How many service nodes to subscribe to at once for each topic, if that many are available.
+   *
+   * @default 2
+   */
   readonly redundancy?: number | undefined
 }
 
-/** Which nodes serve a subscription. */
+/**
+ * The state of a subscription: which service nodes serve it, and which topics are not being served.
+ */
 export interface FilterState {
-  /** The nodes that push at least one of the topics. */
+  /** The peer ids of the service nodes that are pushing at least one of the topics. */
   readonly peerIds: readonly string[]
-  /** Content topics that no node pushes now. That includes a topic whose nodes state only other shards, until they push a message of it. */
+  /**
+   * The content topics that no service node is currently pushing. If a topic's service nodes report
+   * that they only serve other shards, the topic is listed here until one of them pushes a message
+   * on it.
+   */
   readonly missingTopics: readonly string[]
 }
 
 /** An open subscription. */
 export interface FilterSubscription {
-  /** The current state. It stays the same object until it changes. */
+  /** The current state. The same object is returned until the state changes. */
   readonly state: FilterState
   /** Calls a listener whenever {@link FilterSubscription.state} changes. Returns a function that removes the listener. */
   onStateChange(listener: (state: FilterState) => void): () => void
   /**
-   * Reports fresh messages that a store node has. A node that did not push several of them in a row is replaced: some nodes answer
-   * pings and deliver nothing.
+   * Tells the subscription about recent messages that a store node has. If a service node failed to
+   * push several of these messages in a row, it is replaced. This detects nodes that respond to
+   * pings but deliver nothing.
    */
   reportStored(messages: readonly Omit<StoredMessage, 'payload'>[]): void
-  /** Asks the nodes again that have forbidden a topic, for example after a login. Otherwise that happens after five minutes. */
+  /**
+   * Retries topics that service nodes rejected as forbidden. Call it after the user logs in, for
+   * example. Otherwise, those topics are retried after five minutes.
+   */
   retryForbidden?(): void
   /** Ends the subscription. No message is delivered afterwards. Safe to call more than once. */
   close(): Promise<void>

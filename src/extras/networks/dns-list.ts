@@ -33,18 +33,19 @@ const MAX_ENTRIES = 500
 /** Options of {@link dnsList}. */
 export interface DnsListOptions {
   /**
-   * Resolvers for TXT records. The next one is asked if one fails, returns a forged entry, or is silent for half a second.
+   * The resolvers to use for TXT records, in order. The next resolver is tried if the previous one
+   * fails, returns a forged entry, or doesn't respond within half a second.
    *
-   * @default DNS over HTTPS at Cloudflare and Google
+   * Defaults to Cloudflare's and Google's DNS over HTTPS resolvers.
    */
   readonly resolvers?: readonly TxtResolver[] | undefined
 }
 
 /**
- * Finds service nodes in a list that is published in the DNS (EIP-1459). All signatures and hashes are checked, so the resolvers
- * need not be trusted.
+ * Discovers service nodes from a list that is published in DNS (EIP-1459). All signatures and
+ * hashes are verified, so you don't have to trust the resolvers.
  *
- * @param url - `enrtree://{public key}@{domain}`
+ * @param url - the URL of the list, in the form `enrtree://{public key}@{domain}`
  * @throws an {@link InvalidArgumentError} if the URL is malformed
  *
  * @example

@@ -3,7 +3,10 @@ import { encodeText } from '../../base/lib/bytes.ts'
 import { unwrap } from '../../base/lib/input.ts'
 import { ConnectionError, InvalidMessageError, LimitExceededError } from '../../errors.ts'
 
-/** Looks up the TXT records of a domain name. The strings of one record are joined. */
+/**
+ * Looks up the TXT records of a domain name. If a record consists of several strings, they are
+ * concatenated.
+ */
 export type TxtResolver = (name: string, signal: AbortSignal) => Promise<readonly string[]>
 
 const TXT = 16
@@ -12,10 +15,10 @@ const TXT = 16
 const MAX_RESPONSE_BYTES = 65_535
 
 /**
- * Creates a resolver that uses DNS over HTTPS in the wire format (RFC 8484). Browsers can use it if the server allows requests from
- * other origins (CORS).
+ * Creates a resolver that uses DNS over HTTPS with the DNS wire format (RFC 8484). It works in
+ * browsers if the server allows cross-origin requests (CORS).
  *
- * @param url - such as `https://cloudflare-dns.com/dns-query`
+ * @param url - the server's endpoint, such as `https://cloudflare-dns.com/dns-query`
  */
 export function dnsOverHttps(url: string): TxtResolver {
   const endpoint = unwrap(String(url))

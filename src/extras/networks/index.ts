@@ -1,5 +1,5 @@
 /**
- * `waku-light/networks`: public networks as values, and ways to find their service nodes.
+ * `waku-light/networks`: predefined public networks, and ways to discover their service nodes.
  *
  * @module networks
  */

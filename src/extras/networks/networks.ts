@@ -11,8 +11,11 @@ const EIGHT_SHARDS = [0, 1, 2, 3, 4, 5, 6, 7] as const
 const STATUS_MAX_MESSAGE_BYTES = 1023 * 1024
 
 /**
- * The Waku Network: cluster 1, with the fleets waku.test and waku.sandbox. Its nodes relay only messages with a rate limit proof (RLN), which `waku-light-rln` makes: see
- * {@link PushOptions.proof}. As of December 2026; never tried from a browser.
+ * The Waku Network (cluster 1), with the waku.test and waku.sandbox fleets. Its service nodes only
+ * relay messages that have a rate limit proof (RLN), which you can generate with `waku-light-rln`.
+ * See {@link PushOptions.proof}.
+ *
+ * These settings date from December 2026 and have not been tested from a browser.
  */
 export const WAKU_NETWORK: Network = {
   clusterId: 1,
@@ -28,21 +31,37 @@ export const WAKU_NETWORK: Network = {
   ]
 }
 
-/** logos.test: cluster 2. Pass its hosts as `serviceNodes`. They have no websockets, so pages need a node of your own. As of December 2026. */
+/**
+ * The logos.test network (cluster 2). Pass the addresses of its service nodes as `serviceNodes`.
+ * They don't accept WebSocket connections, so web pages have to connect through your own service
+ * node.
+ *
+ * These settings date from December 2026.
+ */
 export const LOGOS_TEST: Network = {
   clusterId: 2,
   shards: EIGHT_SHARDS,
   maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES
 }
 
-/** logos.dev: cluster 3. Pass its hosts as `serviceNodes`. They have no websockets, so pages need a node of your own. As of December 2026. */
+/**
+ * The logos.dev network (cluster 3). Pass the addresses of its service nodes as `serviceNodes`.
+ * They don't accept WebSocket connections, so web pages have to connect through your own service
+ * node.
+ *
+ * These settings date from December 2026.
+ */
 export const LOGOS_DEV: Network = {
   clusterId: 3,
   shards: EIGHT_SHARDS,
   maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES
 }
 
-/** The network of the Status app: cluster 16, shard 32. As of December 2026; never tried from a browser. */
+/**
+ * The Status app's network (cluster 16, shard 32).
+ *
+ * These settings date from December 2026 and have not been tested from a browser.
+ */
 export const STATUS_PROD: Network = {
   clusterId: 16,
   shards: [32],
@@ -57,7 +76,11 @@ export const STATUS_PROD: Network = {
   ]
 }
 
-/** The test network of the Status app: cluster 16, shard 32. As of December 2026; never tried from a browser. */
+/**
+ * The Status app's test network (cluster 16, shard 32).
+ *
+ * These settings date from December 2026 and have not been tested from a browser.
+ */
 export const STATUS_STAGING: Network = {
   clusterId: 16,
   shards: [32],
@@ -86,7 +109,11 @@ const RAILGUN_WEBSOCKET_NODES: NodeSource = {
   }
 }
 
-/** Railgun: cluster 5 with a single pubsub topic. As of December 2026; never tried from a browser. */
+/**
+ * The Railgun network (cluster 5), which has a single pubsub topic.
+ *
+ * These settings date from December 2026 and have not been tested from a browser.
+ */
 export const RAILGUN: Network = {
   clusterId: 5,
   pubsubTopics: ['/waku/2/rs/5/1'],

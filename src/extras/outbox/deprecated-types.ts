@@ -8,13 +8,13 @@ export interface OutboxLocks {
   ): Promise<unknown>
 }
 
-/** Earlier options of {@link createOutbox}. */
+/** Deprecated options of {@link createOutbox}. */
 export interface DeprecatedOutboxOptions {
-  /** @deprecated Use `clock`. */
+  /** @deprecated Use `clock` instead. */
   readonly now?: (() => number) | undefined
-  /** @deprecated Was meant for tests. */
+  /** @deprecated This option was only intended for tests. */
   readonly random?: (() => number) | undefined
-  /** @deprecated Was meant for tests; use fake timers. */
+  /** @deprecated This option was only intended for tests. Use fake timers instead. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
   /** @deprecated The outbox uses `navigator.locks`. */
   readonly locks?: OutboxLocks | null | undefined

@@ -6,7 +6,7 @@ import { isFinished, type OutboxEntry } from './entry.ts'
 import type { OutboxComponents, OutboxOptions, TabChannel } from './options.ts'
 import type { OutboxStorage } from './storage.ts'
 
-/** @deprecated Use `OutboxComponents['lightPush']`. */
+/** @deprecated Use `OutboxComponents['lightPush']` instead. */
 export interface OutboxLightPush {
   /** Publishes a message. */
   push(
@@ -19,31 +19,34 @@ export interface OutboxLightPush {
   }>
 }
 
-/** @deprecated Use `OutboxComponents['store']`. */
+/** @deprecated Use `OutboxComponents['store']` instead. */
 export interface OutboxStore {
-  /** Tells for each hash whether a store node has its message. */
+  /** Checks, for each hash, whether a store node has the corresponding message. */
   has(
     hashes: readonly Uint8Array[],
     options: Pick<LookupOptions, 'within' | 'signal' | 'timeoutMs'>
   ): Promise<boolean[]>
 }
 
-/** @deprecated Use `OutboxComponents['node']`. */
+/** @deprecated Use `OutboxComponents['node']` instead. */
 export interface OutboxNode {
-  /** Calls a listener when the connection changes. */
+  /** Calls a listener whenever the connection state changes. */
   onStateChange(listener: (state: { readonly status: string }) => void): () => void
 }
 
 /** @deprecated The outbox uses `BroadcastChannel`. */
 export type OutboxChannel = TabChannel
 
-/** @deprecated Use {@link OutboxOptions}, and pass the storage with the components. */
+/**
+ * @deprecated Use {@link OutboxOptions} instead, and pass `storage` in the first argument of
+ * {@link createOutbox}.
+ */
 export interface OutboxInit extends OutboxOptions {
-  /** @deprecated Pass it with the components. */
+  /** @deprecated Pass `storage` in the first argument of {@link createOutbox} instead. */
   readonly storage: OutboxStorage
 }
 
-/** @deprecated Use {@link OutboxComponents}, which includes the storage. */
+/** @deprecated Use {@link OutboxComponents} instead, which includes the storage. */
 export interface DeprecatedOutboxComponents {
   readonly lightPush: OutboxLightPush
   readonly store?: OutboxStore | undefined

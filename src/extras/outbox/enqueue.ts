@@ -20,22 +20,38 @@ const KEY_LIFETIME_MS = 30 * 86_400_000
 /** Options of {@link Outbox.enqueue}. */
 export interface EnqueueOptions {
   /**
-   * Identifies the entry. Enqueuing the same message under the same id again returns the existing entry, so that an app can
-   * repeat a call after a crash. @default a random id
+   * The id of the new entry. Defaults to a random id.
+   *
+   * Enqueuing the same message with the same id again returns the existing entry, so your app can
+   * safely repeat the call after a crash.
    */
   readonly id?: string | undefined
   /**
-   * Sends only the first message with this key on its topic, for 30 days. Later calls return the first entry, whatever their content,
-   * even if the outbox no longer lists it.
+   * An idempotency key. For 30 days, the outbox sends only the first message that is enqueued with
+   * this key on the same topic.
+   *
+   * Later calls with the key return the first entry, even if their message is different or the
+   * outbox no longer lists that entry.
    */
   readonly key?: string | undefined
-  /** `false` sends the message without waiting for earlier ones, so that many can be under way at a time. @default true */
+  /**
+   * Whether the message waits for earlier messages to be sent first. Set this to `false` to allow
+   * many messages to be in flight at once.
+   *
+   * @default true
+   */
   readonly ordered?: boolean | undefined
-  /** @default derived from the content topic on sending */
+  /**
+   * The pubsub topic (shard) to publish on. By default, it is derived from the content topic when
+   * the message is sent.
+   */
   readonly pubsubTopic?: string | undefined
-  /** @default the option of the outbox */
+  /** When this entry counts as delivered. Defaults to the outbox's `confirm` option. */
   readonly confirm?: OutboxConfirmation | undefined
-  /** @default the option of the outbox */
+  /**
+   * Whether to resend this message with a new timestamp if it appears to be lost. Defaults to the
+   * outbox's `restamp` option.
+   */
   readonly restamp?: boolean | undefined
   /** Aborts the call. The entry may have been added anyway. */
   readonly signal?: AbortSignal | undefined

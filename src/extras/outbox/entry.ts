@@ -3,43 +3,61 @@ import type { PreparedMessage, PushReason } from '../../light-push/result.ts'
 /**
  * The delivery state of an entry.
  *
- * - `queued`: waits to be sent. No node can have it.
- * - `sending`: may have been sent. The outbox is finding out, and sends it again if necessary.
- * - `published`: a service node accepted it. With `confirm: 'stored'`, the outbox still waits for a store node.
- * - `stored`: a store node has it. If many entries are waiting, they are looked up in batches, so this can come up to 4 s later.
- * - `unknown`: given up. It may have been sent.
- * - `failed`: given up. It was not sent.
+ * - `queued`: The message is waiting to be sent. No service node can have received it yet.
+ * - `sending`: The message may have been sent. The outbox is checking, and will resend it if
+ *   necessary.
+ * - `published`: A service node accepted the message. With `confirm: 'stored'`, the outbox then
+ *   waits for a store node to confirm it.
+ * - `stored`: A store node has the message. If many entries are waiting, they are looked up in
+ *   batches, which can delay this state by up to 4 s.
+ * - `unknown`: The outbox gave up, and the message may have been sent.
+ * - `failed`: The outbox gave up, and the message was not sent.
  *
- * {@link isFinished} tells whether the outbox still works on it.
+ * Use {@link isFinished} to check whether the outbox is done with an entry.
  */
 export type OutboxState = 'queued' | 'sending' | 'published' | 'stored' | 'unknown' | 'failed'
 
-/** Why an entry is in its state. */
+/** The reason why an entry is in its current state. */
 export type OutboxReason =
   /** The result of the last push. */
   | PushReason
-  /** The light push client refused the message as invalid or too large. */
+  /** The light push client rejected the message as invalid or too large. */
   | 'invalid'
-  /** A store node does not have the message, although it should by now; or a node has said that it will not store it. */
+  /**
+   * The message is missing from a store node that should have it by now, or a service node reported
+   * that it won't store the message.
+   */
   | 'absent'
   /** No store node could confirm the message. */
   | 'unconfirmed'
   /**
-   * The link took longer to send the message than the 20 s that stores allow. It is not sent again by itself. One late upload decides this
-   * for an ordered message of over 60 kB. Other messages of 16 kB or more need two, because an outage may have held up the first.
+   * The connection was too slow to upload the message within the 20 s that store nodes allow. The
+   * message is not resent automatically.
+   *
+   * For an ordered message over 60 kB, a single late upload is enough to set this reason. For other
+   * messages of 16 kB or more, it takes two, because an outage may have delayed the first.
    */
   | 'too-slow'
-  /** The quota of rate limit proofs is used up until {@link OutboxEntry.waitingUntilMs}. Later ordered entries of the topic wait too. */
+  /**
+   * The quota of rate limit proofs is used up until {@link OutboxEntry.waitingUntilMs}. Later
+   * ordered entries on the same topic also have to wait.
+   */
   | 'no-quota'
   /** The entry is older than `maxAgeMs`. */
   | 'too-old'
   /** The storage has lost the content of the entry. */
   | 'lost'
 
-/** When an entry counts as delivered: once a node relayed it, or once a store node has it. */
+/**
+ * When an entry counts as delivered: once a service node has relayed the message (`published`), or
+ * once a store node has it (`stored`).
+ */
 export type OutboxConfirmation = 'published' | 'stored'
 
-/** A message that may have been sent. Sending its content with a different timestamp or pubsub topic creates a second message. */
+/**
+ * A message that may have been sent. Resending the same content with a different timestamp or
+ * pubsub topic creates a second message.
+ */
 export interface SentMessage extends PreparedMessage {
   /** The rate limit proof; empty if there is none. */
   readonly proof: Uint8Array
@@ -49,7 +67,7 @@ export interface SentMessage extends PreparedMessage {
    * @internal
    */
   readonly skewMs?: number | undefined
-  /** Peer ids of the nodes that accepted the message. */
+  /** The peer ids of the service nodes that accepted the message. */
   readonly acceptedBy?: readonly string[] | undefined
   /** True if a store node has the message. */
   readonly isStored?: boolean | undefined
@@ -68,46 +86,68 @@ export interface Relation {
   readonly afterRevision?: number
 }
 
-/** An entry of the outbox, without the content of its message. Immutable and structured-cloneable. */
+/**
+ * The outbox's record of a message, without the message's content. Entries are immutable and
+ * structured-cloneable.
+ */
 export interface OutboxEntry {
-  /** The id given to {@link Outbox.enqueue}, or a random one. */
+  /** The id that was passed to {@link Outbox.enqueue}, or a random id if none was passed. */
   readonly id: string
-  /** Position in the outbox, assigned by the storage. */
+  /** The entry's position in the outbox, assigned by the storage. */
   readonly seq: number
-  /** Increases with each change. */
+  /** A revision number that increases each time the entry changes. */
   readonly revision: number
   readonly state: OutboxState
   readonly contentTopic: string
-  /** As given by the caller. Without it, the topic is derived from the content topic on sending. */
+  /**
+   * The pubsub topic that the caller specified. If absent, the pubsub topic is derived from the
+   * content topic when the message is sent.
+   */
   readonly pubsubTopic?: string | undefined
   readonly ephemeral: boolean
+  /** When this entry counts as delivered. */
   readonly confirm: OutboxConfirmation
+  /** Whether the message is resent with a new timestamp if it appears to be lost. */
   readonly restamp: boolean
-  /** False if it neither waits for other entries nor makes them wait. */
+  /** If false, this entry doesn't wait for other entries, and they don't wait for it. */
   readonly ordered?: boolean | undefined
-  /** The {@link OutboxKey.name} of its key, if it has one. */
+  /** The {@link OutboxKey.name} of the entry's key, if it was enqueued with a key. */
   readonly key?: string | undefined
   /** Size of the encoded message in bytes. */
   readonly sizeBytes: number
-  /** Hash of the message without its timestamp, in hexadecimal. Detects another message under the same id. */
+  /**
+   * A hex-encoded hash of the message, excluding its timestamp. Used to detect when an id is reused
+   * for a different message.
+   */
   readonly fingerprint: string
-  /** When the entry was added or last retried by the app. Milliseconds since the Unix epoch, like every `…AtMs`. */
+  /**
+   * When the entry was added, or when the app last retried it. Like every field that ends in
+   * `AtMs`, this is in milliseconds since the Unix epoch.
+   */
   readonly enqueuedAtMs: number
-  /** True from a call of {@link Outbox.retry} until the message is sent again. */
+  /** True after {@link Outbox.retry} is called, until the message is resent. */
   readonly isRetried?: boolean | undefined
-  /** Number of pushes that may have left the page. */
+  /** The number of push attempts in which the message may have been sent. */
   readonly attempts: number
-  /** Every message that may have been sent for this entry, newest last. More than one only with `restamp` or after a retry. */
+  /**
+   * Every message that may have been sent for this entry, oldest first. There can only be more than
+   * one if `restamp` is enabled or the entry was retried.
+   */
   readonly sent: readonly SentMessage[]
+  /** Why the entry is waiting, or why it finished with a problem. */
   readonly reason?: OutboxReason | undefined
-  /** Status code of the service node, if it gave one. */
+  /** The status code that the service node returned, if any. */
   readonly statusCode?: number | undefined
-  /** Explanation of the service node, or the message of an error. */
+  /** The service node's explanation, or an error message. */
   readonly detail?: string | undefined
+  /** When the outbox will next try to send the message, after an unsuccessful attempt. */
   readonly nextAttemptAtMs?: number | undefined
-  /** Set while the quota of rate limit proofs is used up: when there is a new one. */
+  /** When the quota of rate limit proofs will be renewed. Only set while the quota is used up. */
   readonly waitingUntilMs?: number | undefined
-  /** Set while the entry waits because the prover fails, or nodes refuse its proofs. `detail` says more. */
+  /**
+   * True while the entry is waiting because the prover is failing or service nodes are rejecting
+   * its proofs. See `detail` for more information.
+   */
   readonly needsProof?: true | undefined
   /**
    * A channel has stopped the entry.
@@ -123,32 +163,38 @@ export interface OutboxEntry {
    * @internal
    */
   readonly heldBy?: string | undefined
-  /** Set when the state is final. */
+  /** When the entry reached its final state. Absent until then. */
   readonly finishedAtMs?: number | undefined
 }
 
-/** A message to publish. The outbox sets its timestamp when it sends it. */
+/** A message to publish. The outbox sets the timestamp when it sends the message. */
 export interface OutboxMessage {
-  /** `/{application}/{version}/{name}/{encoding}` */
+  /** The content topic to publish on, in the form `/{application}/{version}/{name}/{encoding}`. */
   readonly contentTopic: string
-  /** May be empty. */
+  /** The content of the message. May be empty. */
   readonly payload: Uint8Array
-  /** At most 64 bytes. Part of the message hash. */
+  /** Up to 64 bytes of custom data, which are included in the message hash. */
   readonly meta?: Uint8Array | undefined
-  /** Encryption of the payload; 0 means that Waku does not encrypt it. @default 0 */
+  /** The payload's encryption scheme. 0 means no Waku-level encryption. @default 0 */
   readonly version?: number | undefined
-  /** Relays the message without storing it, so that it cannot be confirmed as stored. @default false */
+  /**
+   * If true, the message is relayed but not stored, so it can't be confirmed as `stored`.
+   *
+   * @default false
+   */
   readonly ephemeral?: boolean | undefined
 }
 
-/** A change of an entry. */
+/** A change to an outbox entry. */
 export interface OutboxChange {
   readonly entry: OutboxEntry
-  /** Undefined for a new entry. */
+  /** The entry's state before the change, or undefined if the entry is new. */
   readonly previousState: OutboxState | undefined
 }
 
-/** Tells whether the outbox has stopped working on an entry. */
+/**
+ * Returns whether an entry has reached its final state, meaning that the outbox is done with it.
+ */
 export function isFinished(entry: OutboxEntry): boolean {
   return entry.finishedAtMs !== undefined
 }

@@ -12,8 +12,11 @@ const VERSION = 2
 /** Options of {@link indexedDbStorage}. */
 export interface IndexedDbStorageOptions {
   /**
-   * Called when a script has `deleted` the database, a newer version of the app has `upgraded` it, or the browser has `cleared` it.
-   * With this listener, a deletion counts as a logout: every later operation rejects, and the database is not created again.
+   * Called when the database is lost. `loss` gives the cause: a script `deleted` the database, a
+   * newer version of the app `upgraded` it, or the browser `cleared` it.
+   *
+   * If you set this callback, a deletion is treated as a logout: all later operations reject, and
+   * the database is not recreated.
    */
   readonly onLost?:
     | ((error: StorageError, loss: 'deleted' | 'upgraded' | 'cleared') => void)
@@ -21,12 +24,15 @@ export interface IndexedDbStorageOptions {
 }
 
 /**
- * Keeps entries in IndexedDB, in a page or a worker. All tabs of an origin share them. Opens the database when it is first
- * used, and again if the browser has closed it.
+ * Creates an outbox storage that keeps entries in IndexedDB. It works in pages and workers, and all
+ * tabs of the same origin share the entries.
  *
- * @param name - of the database; use a different one for each network and account
- * @throws an {@link InvalidArgumentError} for an empty name. Operations reject with
- * {@link StorageError}, or with {@link StorageFullError} if the disk or quota is full
+ * The database is opened on first use, and reopened if the browser closes it. Failed operations
+ * reject with a {@link StorageError}, or with a {@link StorageFullError} if the disk is full or the
+ * quota is exceeded.
+ *
+ * @param name - the database name. Use a different name for each network and account.
+ * @throws an {@link InvalidArgumentError} if the name is empty
  *
  * @example
  * ```ts

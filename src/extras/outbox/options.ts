@@ -32,15 +32,22 @@ export interface OutboxComponents {
     readonly [SPREAD]?: Spread
   }
   /**
-   * Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. Do not share one between
-   * Node.js processes, because two outboxes could then send the same message.
+   * Where the outbox keeps its entries: {@link indexedDbStorage}, {@link memoryStorage}, or your
+   * own adapter. Don't share a storage between Node.js processes, because two outboxes could end up
+   * sending the same message.
    */
   readonly storage: OutboxStorage
-  /** Finds out whether a message without an answer was sent. Required for `confirm: 'stored'` and `restamp`. */
+  /**
+   * The store client, used to check whether a message was sent when its push got no response.
+   * Required for `confirm: 'stored'` and `restamp`.
+   */
   readonly store?: Pick<StoreClient, 'has'> | undefined
-  /** Gets each published message, exactly as it was sent, before the outbox deletes its content. */
+  /**
+   * An archive that receives each published message, exactly as it was sent, before the outbox
+   * deletes the message's content.
+   */
   readonly archive?: Pick<Archive, 'putMany'> | undefined
-  /** Makes the outbox retry as soon as the node is ready. */
+  /** The light node. If provided, the outbox retries as soon as the light node becomes ready. */
   readonly node?: Pick<LightNode, 'onStateChange'> | undefined
 }
 
@@ -60,59 +67,95 @@ const MAX_UNORDERED = 64
 
 /** Options of {@link createOutbox}. */
 export interface OutboxOptions extends DeprecatedOutboxOptions {
-  /** When an entry counts as delivered. {@link EnqueueOptions} can override it. @default 'published' */
+  /**
+   * When an entry counts as delivered. You can override this per message in {@link EnqueueOptions}.
+   *
+   * @default 'published'
+   */
   readonly confirm?: OutboxConfirmation | undefined
   /**
-   * Sends a message again with a new timestamp if no node accepted it, or if a store node should have it and does not: at most
-   * five times, with growing pauses, and when the clock is set. Recipients may see it twice, and need an id in `meta` or the payload to notice.
-   * A message that a node accepted but no store node ever gets stays `published`, with the reason `absent`.
+   * Whether to resend a message with a new timestamp if no service node accepted it, or if it is
+   * missing from a store node that should have it. The outbox resends it up to five times with
+   * backoff, and also when the clock is adjusted.
+   *
+   * Recipients may see the message twice. To let them detect duplicates, put an id in `meta` or in
+   * the payload.
+   *
+   * If a service node accepted the message but it never reaches a store node, the entry stays
+   * `published`, with the reason `absent`.
+   *
    * @default false
    */
   readonly restamp?: boolean | undefined
   /**
-   * Returns the time in milliseconds since the Unix epoch. Store nodes drop messages whose timestamp is more than 20 s off their
-   * own clock, so pass a corrected one if you can. @default Date.now
+   * Returns the current time in milliseconds since the Unix epoch. Store nodes drop messages whose
+   * timestamp differs from their own clock by more than 20 s, so pass a corrected clock if you can.
+   *
+   * @default Date.now
    */
   readonly clock?: (() => number) | undefined
   /**
-   * Creates the rate limit proof of each message. Its `prepare` may take ten minutes.
+   * The prover that creates a rate limit proof for each message. Its `prepare` method is allowed to
+   * take up to ten minutes.
    *
-   * - If the prover throws, the entry waits with `needsProof`, and has the message of the error in `detail`.
-   * - If two proofs are late or refused, the entry fails, unless the prover has `prepare`. Then it waits with `needsProof`, and is tried
-   *   again when the clock is set, and after pauses that grow from 15 s to ten minutes.
+   * - If the prover throws, the entry waits with `needsProof` set and the error message in
+   *   `detail`.
+   * - If two proofs are late or rejected, the entry fails, unless the prover has a `prepare`
+   *   method. In that case, the entry waits with `needsProof` set. It is retried with a backoff
+   *   that grows from 15 s to ten minutes, and whenever the clock is adjusted.
    */
   readonly proof?: RateLimitProver | undefined
   /**
-   * Limit of entries that wait to be published.
+   * The maximum number of entries that can be waiting to be published. Once the limit is reached,
+   * {@link Outbox.enqueue} rejects with `ERR_LIMIT_EXCEEDED`.
    *
-   * Beyond it, {@link Outbox.enqueue} rejects with `ERR_LIMIT_EXCEEDED`. As many again may wait for
-   * a store node that does not answer; further ones end as `published` with the reason
-   * `unconfirmed`.
+   * The same limit applies separately to published entries that are waiting for an unresponsive
+   * store node. Any excess entries finish as `published`, with the reason `unconfirmed`.
    *
    * @default 1000
    */
   readonly maxEntries?: number | undefined
-  /** Like `maxEntries` and `maxFinished`, for the size of the messages that are kept, in bytes. @default 16777216, 16 MiB */
+  /**
+   * The maximum total size of the messages that the outbox keeps, in bytes. Defaults to 16 MiB.
+   *
+   * This limit works like `maxEntries` and `maxFinished`, but counts bytes instead of entries.
+   *
+   * @default 16777216
+   */
   readonly maxBytes?: number | undefined
-  /** Limit of one encoded message, in bytes. @default the limit of the light push client, which follows the network */
+  /**
+   * The maximum size of a single encoded message, in bytes. Defaults to the light push client's
+   * limit, which depends on the network.
+   */
   readonly maxMessageBytes?: number | undefined
-  /** How long an entry is retried, in milliseconds. @default 86400000, one day */
+  /**
+   * How long to keep retrying an entry, in milliseconds. Defaults to one day.
+   *
+   * @default 86400000
+   */
   readonly maxAgeMs?: number | undefined
   /**
-   * How many finished entries to remember of each kind: delivered, unconfirmed, and those that need
-   * a retry.
+   * The maximum number of finished entries to keep. The limit applies separately to delivered
+   * entries, unconfirmed entries, and entries that need a retry.
    *
-   * Their ids are still recognised by {@link Outbox.enqueue}. Beyond the limit, the outbox forgets
-   * the oldest ones. It prints a warning if it forgets an entry that needs a retry.
+   * {@link Outbox.enqueue} still recognises the ids of these entries. When the limit is exceeded,
+   * the outbox evicts the oldest entries, and prints a warning if any of them needed a retry.
    *
    * @default 1000
    */
   readonly maxFinished?: number | undefined
-  /** Limit of concurrent requests. @default 4, and 64 more for entries with `ordered: false` */
+  /**
+   * The maximum number of concurrent requests. By default, the outbox allows 4, plus another 64 for
+   * entries with `ordered: false`.
+   */
   readonly maxConcurrent?: number | undefined
-  /** First pause after a failure, in milliseconds. Doubles with each further one. @default 1000 */
+  /**
+   * The initial retry delay, in milliseconds. It doubles after each subsequent failure.
+   *
+   * @default 1000
+   */
   readonly minBackoffMs?: number | undefined
-  /** Longest pause after a failure, in milliseconds. @default 60000 */
+  /** The maximum retry delay, in milliseconds. @default 60000 */
   readonly maxBackoffMs?: number | undefined
   /** @internal */
   readonly platform?: Partial<OutboxPlatform> | undefined

@@ -13,69 +13,85 @@ import {
 /** Publishes messages reliably: entries survive network failures, reloads and crashes. */
 export interface Outbox {
   /**
-   * Adds a message. It is sent after the earlier ones of its content topic.
+   * Adds a message to the outbox. By default, it is sent after earlier messages on the same content
+   * topic.
    *
-   * @param message - is copied
-   * @returns the new entry, once it would survive a crash
-   * @throws an {@link InvalidArgumentError} for an invalid message, or if the id belongs to a
+   * @param message - the message to send. The outbox makes its own copy.
+   * @returns the new entry, once it has been saved and would survive a crash
+   * @throws an {@link InvalidArgumentError} if the message is invalid, or if the id belongs to a
    * different message
-   * @throws a {@link MessageTooLargeError}
+   * @throws a {@link MessageTooLargeError} if the message exceeds the size limit
    * @throws a {@link LimitExceededError} if the outbox is full
-   * @throws a {@link StorageFullError}, {@link StorageError}, {@link ClosedError}, or the signal's
-   * reason
+   * @throws a {@link StorageFullError} or {@link StorageError} if the entry can't be saved
+   * @throws a {@link ClosedError} if the outbox is closed
+   * @throws the signal's reason if the call is aborted
    */
   enqueue(message: OutboxMessage, options?: EnqueueOptions): Promise<OutboxEntry>
-  /** Returns an entry, unless it has been removed to make room. */
+  /**
+   * Returns the entry with this id, or undefined if there is none. Entries may be evicted to make
+   * room for others.
+   */
   get(id: string): OutboxEntry | undefined
   /** Returns all entries in order. */
   list(): OutboxEntry[]
-  /** Returns the content of an entry, or undefined once it is delivered. */
+  /** Returns the content of an entry's message, or undefined once it has been delivered. */
   message(id: string): Promise<OutboxMessage | undefined>
   /**
-   * Calls a listener with every change, including those of other tabs.
+   * Calls a listener whenever an entry changes, including changes made by other tabs.
    *
-   * @returns removes the listener
+   * @returns a function that removes the listener
    */
   onChange(listener: (change: OutboxChange) => void): () => void
   /**
-   * Resends an entry that ended as `failed` or `unknown`, or as `published` without being stored. The entry keeps its id and content,
-   * and gets a new timestamp unless a store node turns out to have it.
+   * Resends an entry that finished as `failed` or `unknown`, or as `published` without being
+   * stored. The entry keeps its id and content. The message gets a new timestamp, unless it turns
+   * out that a store node already has it.
    *
-   * For an unfinished entry, skips the pause between retries and, with `restamp`, the wait for store nodes to receive the message.
+   * If the entry isn't finished yet, this skips the current retry delay. With `restamp`, it also
+   * skips the wait for store nodes to receive the message.
    *
-   * Recipients may see an `unknown` or `published` message twice, as with `restamp`.
+   * As with `restamp`, recipients may see an `unknown` or `published` message twice.
    *
    * @throws an {@link InvalidArgumentError} if there is no such entry
-   * @throws a {@link StorageError}, {@link ClosedError}
+   * @throws a {@link StorageError} if the storage fails
+   * @throws a {@link ClosedError} if the outbox is closed
    */
   retry(id: string): Promise<void>
-  /** Skips the pauses between retries. Happens automatically when the browser goes online or the page becomes visible. */
+  /**
+   * Retries waiting entries immediately, skipping their retry delays. This happens automatically
+   * when the browser comes online or the page becomes visible.
+   */
   retryNow(): void
-  /** @deprecated Use {@link Outbox.retryNow}. */
+  /** @deprecated Use {@link Outbox.retryNow} instead. */
   kick(): void
   /**
-   * Reads all entries from the storage again. Tabs tell each other about changes, so this is needed only if one may have crashed.
+   * Reloads all entries from the storage. Tabs notify each other of changes, so you only need this
+   * if another tab may have crashed.
    *
-   * @throws a {@link StorageError}, {@link ClosedError}
+   * @throws a {@link StorageError} if the storage can't be read
+   * @throws a {@link ClosedError} if the outbox is closed
    */
   refresh(): Promise<void>
   /**
-   * Stops sending. Another tab, or the next outbox on the same storage, continues. Takes at most three seconds, and can be
-   * called more than once.
+   * Closes the outbox and stops sending. Another tab, or the next outbox that uses the same
+   * storage, takes over the remaining entries.
+   *
+   * Closing takes at most three seconds. It is safe to call this method more than once.
    */
   close(): Promise<void>
 }
 
-/** @deprecated Pass the storage with the components. */
+/** @deprecated Pass `storage` in `components` instead of in `options`. */
 export function createOutbox(
   components: DeprecatedOutboxComponents,
   options: OutboxInit
 ): Promise<Outbox>
 /**
- * Creates an outbox, and starts to send the entries in its storage unless another tab does so already. Close it when done.
+ * Creates an outbox and starts sending the entries in its storage, unless another tab is already
+ * sending them. Close the outbox when you are done with it.
  *
- * @throws an {@link InvalidArgumentError} for invalid options, or if an option needs a missing
- * component
+ * @throws an {@link InvalidArgumentError} if an option is invalid or requires a component that is
+ * missing
  * @throws a {@link StorageError} if the storage cannot be read
  * @throws an {@link UnsupportedError} if the browser is too old
  *

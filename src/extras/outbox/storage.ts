@@ -1,11 +1,14 @@
 import { createRequestId } from '../../base/lib/bytes.ts'
 import type { OutboxEntry, OutboxMessage } from './entry.ts'
 
-/** The `key` of {@link Outbox.enqueue}, as a storage gets it. */
+/** The `key` option of {@link Outbox.enqueue}, in the form that is passed to the storage. */
 export interface OutboxKey {
-  /** A hash of the key and its topic, in hexadecimal. */
+  /** A hex-encoded hash of the key and its topic. */
   readonly name: string
-  /** The key has expired when an entry with a later `enqueuedAtMs` is added. */
+  /**
+   * The key's expiry time. The key counts as expired once an entry is added whose `enqueuedAtMs` is
+   * later than this.
+   */
   readonly untilMs: number
 }
 
@@ -15,19 +18,29 @@ export interface SavedKey extends OutboxKey {
 }
 
 /**
- * Where an outbox keeps its entries. All values are structured-cloneable (`bigint` included) and must be returned unchanged.
- * Operations take effect in the order of their calls. Each is atomic, and resolves once its effect is durable.
+ * The storage in which an outbox keeps its entries.
+ *
+ * All values are structured-cloneable, may contain `bigint`s, and must be returned unchanged.
+ * Operations take effect in the order in which they are called. Each operation is atomic, and
+ * resolves once its effect is durable.
  */
 export interface OutboxStorage {
-  /** Identifies the data. Of all outboxes with the same scope, only one sends at a time. */
+  /**
+   * Identifies the underlying data. If several outboxes have the same scope, only one of them sends
+   * at a time.
+   */
   readonly scope: string
-  /** True if `add` honours its `key`. Otherwise the outbox refuses keys. */
+  /**
+   * Whether `add` supports its `key` parameter. If not, the outbox rejects messages that are
+   * enqueued with a key.
+   */
   readonly keepsKeys?: boolean | undefined
   /**
-   * Adds an entry with its content, and assigns the next `seq`.
+   * Adds an entry and its message, and assigns the next `seq` to the entry.
    *
-   * @param key - is saved in the same transaction, and outlives the entry
-   * @returns the new entry, or the existing one if its key or id is taken. For the key of a removed entry, its last state
+   * @param key - the key to save in the same transaction. It is kept after the entry is removed.
+   * @returns the new entry, or the existing entry if the key or id is already in use. If the key
+   * belongs to an entry that has been removed, the result is the last version of that entry.
    */
   add(
     entry: Omit<OutboxEntry, 'seq'>,
@@ -35,21 +48,23 @@ export interface OutboxStorage {
     key?: OutboxKey
   ): Promise<OutboxEntry>
   /**
-   * Replaces an entry, unless it was removed or the stored one has the same `revision` or a higher one: another tab was faster.
-   * `dropContent` deletes its content in the same transaction.
+   * Replaces an entry. Does nothing if the entry was removed, or if the stored entry has the same
+   * or a higher `revision`, which means that another tab updated it first.
    *
-   * @returns false if the entry was not replaced. Any other result counts as replaced
+   * If `dropContent` is true, the entry's content is deleted in the same transaction.
+   *
+   * @returns `false` if the entry was not replaced. Any other value means that it was replaced.
    */
   put(entry: OutboxEntry, dropContent: boolean): Promise<unknown>
   /** Returns all entries, ordered by `seq`. */
   entries(): Promise<OutboxEntry[]>
-  /** Returns one entry, if it exists. */
+  /** Returns the entry with this id, if it exists. */
   entry(id: string): Promise<OutboxEntry | undefined>
   /** Returns the content of an entry, if it has not been dropped. */
   message(id: string): Promise<OutboxMessage | undefined>
   /** Deletes entries and their content. */
   remove(ids: readonly string[]): Promise<void>
-  /** Releases all resources. The storage may be used again, and closed again. */
+  /** Releases all resources. The storage can still be used afterwards, and then closed again. */
   close(): Promise<void>
 }
 
@@ -59,7 +74,8 @@ export function isReplacedBy(stored: OutboxEntry | undefined, entry: OutboxEntry
 }
 
 /**
- * Keeps entries in memory, for tests and for Node processes that may lose them. Each call creates a separate storage.
+ * Creates an outbox storage that keeps entries in memory. Use it in tests, and in Node.js processes
+ * that can afford to lose their entries. Each call creates a separate storage.
  *
  * @example
  * ```ts
