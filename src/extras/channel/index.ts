@@ -1,5 +1,6 @@
 /**
- * `waku-light/channel`: sending, history and live messages of one conversation, behind one call.
+ * `waku-light/channel`: combines sending, history and live messages for one conversation in a
+ * single API.
  *
  * @module channel
  */

@@ -30,7 +30,7 @@ import { copyRows, newestPosts, type Rows, readInitialPage } from './view/initia
 
 const PATIENCE_MS = 60_000
 
-/** Default options of {@link openChannel}. */
+/** The default options for {@link openChannel}. */
 export const CHANNEL_DEFAULTS = {
   pageSize: 50,
   maxListBytes: 32 * 1024 * 1024,
@@ -39,12 +39,15 @@ export const CHANNEL_DEFAULTS = {
   maxAgeMs: 90 * 24 * 60 * 60 * 1_000
 } as const
 
-/** Declared as a method, so that options for one type of data are still options for `unknown`. */
+/**
+ * A callback that returns the id of the message that `data` refers to, if any. It is declared as a
+ * method so that options for a specific data type remain assignable to options for `unknown`.
+ */
 type About<T> = { about(data: T): string | null | undefined | false }['about']
 
-/** What {@link deleteForEveryone} returns. */
+/** The value of a channel's `deletion` option, as returned by {@link deleteForEveryone}. */
 export interface Deletion<T> {
-  /** The `data` of a deleted message. */
+  /** The value that replaces the `data` of a deleted message. */
   readonly placeholder: T
   /**
    * Tells what a related message does to its target. Never throws.
@@ -69,125 +72,184 @@ export interface Deletion<T> {
   start(parts: object): void
 }
 
-/** Lets TypeScript check that {@link ChannelOptions.initialPage} has the data of the channel's codec. */
+/**
+ * Lets TypeScript check that the data in {@link ChannelOptions.initialPage} matches the type of the
+ * channel's codec.
+ */
 export interface InitialPageOption<T> {
-  /** See {@link ChannelOptions.initialPage}. */
+  /** A page of messages to show while the channel loads. See {@link ChannelOptions.initialPage}. */
   readonly initialPage?:
     | Pick<DecodedPage<NoInfer<T>>, 'messages' | 'older' | 'newer'>
     | null
     | undefined
 }
 
-/** Options of {@link openChannel}. */
+/** Options for {@link openChannel}. */
 export interface ChannelOptions<T, Input = T> {
-  /** Turns the app's data into payloads, and back: {@link json}, {@link text}, {@link bytes}, or one of your own. */
+  /**
+   * The codec that converts your data to and from message payloads. Use {@link json}, {@link text},
+   * {@link bytes} or a custom codec.
+   */
   readonly codec: Codec<T, Input>
   /**
-   * Creates the light node. Called in the tab that connects for all tabs, and again after a pause if it fails. If that tab has had no
-   * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.
+   * Creates the light node that the channel uses. The channel calls this function in the leader
+   * tab, which holds the connection for all tabs, and retries after a delay if it fails. If the
+   * leader tab has had no connection for ten seconds, the other tabs call `connect` too, and a tab
+   * whose light node connects takes over.
    *
-   * It is also called if the service nodes refuse the peer id. If it returns a node that is refused too, it is called up to three
-   * times, and again after each `synced`, reconnection, newly refused topic or new message that is not ephemeral.
-   * If that does not help in the tab that connects, the other tabs call it in turn. The new node replaces the old one if the service
-   * nodes admit it, or if it has the same peer id. Otherwise both stay open, so you can go on using the node that `connect` has returned
-   * last. Leave it to the channel to close the earlier one.
+   * The channel also calls `connect` if the service nodes reject the light node's peer id. If the
+   * new light node is rejected too, the channel makes up to three calls, and tries again after each
+   * `synced` call, reconnection, newly rejected topic or new non-ephemeral message. If that doesn't
+   * help in the leader tab, the other tabs call `connect` in turn. The new light node replaces the
+   * old one if the service nodes accept it, or if it has the same peer id. Otherwise both stay
+   * open, so you can keep using the light node that `connect` returned most recently. Let the
+   * channel close the older one.
    *
-   * **If it throws, it has to close the light node that it has just created.** The channel never gets that node, and goes on calling
-   * a `connect` that throws for as long as reading is refused. Each call would leave one more connection open.
+   * **If `connect` throws, it must close any light node that it has just created.** The channel
+   * never receives that light node, and keeps calling a throwing `connect` for as long as read
+   * access is denied, so each call would leak a connection.
    *
-   * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
-   * connection from a frozen one. After that, `connect` has to create a new node.
+   * You can return the same light node for several storages. The last storage to stop using the
+   * light node closes it. This also happens when another tab takes over the connection from a
+   * frozen tab. After that, `connect` must create a new light node.
    *
-   * A tab that does not connect for the others closes its node after an outage, or if the connecting tab has the same peer id. The
-   * first time, it calls `connect` once more. If it gets the same node, that stays open until the last channel of the storage closes
-   * in this tab.
+   * A tab that is not the leader closes its light node once an outage is over, or if the leader tab
+   * has the same peer id. The first time this happens, the tab calls `connect` once more. If that
+   * returns the same light node, the node stays open until the storage's last channel in that tab
+   * is closed.
    */
   readonly connect: () => Promise<LightNode>
   /**
-   * Names the database in this browser. Channels with the same name share messages, connection and settings. Use a different one for
-   * each network and account. In Node, pass `sqliteStorage(file)`.
+   * The name of the browser database in which messages are saved. In Node.js, pass
+   * `sqliteStorage(file)` instead. By default, messages are only kept in memory, until the channel
+   * is closed.
    *
-   * The IndexedDB database of this name holds the messages, and a secret with which your own are marked. Others cannot tell from
-   * these marks which messages come from the same browser. Unsent messages are in a second database, `{name}/outbox`.
+   * Channels with the same storage name share their messages, connection and settings. Use a
+   * different name for each network and account.
    *
-   * Pages on plain http have no Web Locks. There, connecting takes a second longer, and a tab that is blocked for seconds can lose its
-   * consumer to another tab, which repeats the current message.
+   * The IndexedDB database with this name holds the messages, along with a secret that is used to
+   * tag your own messages. Other people cannot use these tags to tell which messages come from the
+   * same browser. Unsent messages are kept in a second database, `{name}/outbox`.
    *
-   * @default messages are kept in memory until the channel is closed
+   * Web Locks are not available on pages served over plain HTTP. On such pages, connecting takes a
+   * second longer, and if a tab is blocked for several seconds, another tab may take over its
+   * consumer and handle the current message again.
    */
   readonly storage?: string | ChannelStorage | undefined
   /**
-   * Your public key, compressed or not. Messages with this `signer` are your own, also those from your other devices. That includes
-   * messages that are already stored, and applies to consumers and `onEphemeral` too. Each device keeps its own unread count.
-   * @default only messages that were sent from this storage are your own
+   * Your public key, in compressed or uncompressed form. Messages with this `signer` count as your
+   * own, even if they were sent from your other devices. This also applies to messages that are
+   * already saved, and to consumers and `onEphemeral`. Each device still keeps its own unread
+   * count.
+   *
+   * By default, only messages sent from this storage count as your own.
    */
   readonly ownSigner?: Uint8Array | undefined
   /**
-   * Returns the id of the message that some data is about, as with a reaction or an edit, and
-   * nothing for a post. Such a message is in the `related` of its target instead of in `messages`.
-   * It is never unread, and does not count towards `pageSize`. Consumers and `for await` get it
-   * like any other. If the function throws, the message is undecodable.
+   * Returns the id of the message that `data` refers to, such as the target of a reaction or an
+   * edit. Return nothing for a regular post. If the function throws, the message is treated as
+   * undecodable. By default, every message is a post.
    *
-   * A page ends early after 2,000 related messages, or after 1,000 KiB of them, and `loadOlder`
-   * continues from there. For a page of more than 50 posts, both limits grow in proportion.
+   * A message with a target appears in the target's `related` array instead of in `messages`. It
+   * never counts as unread or towards `pageSize`. Consumers and `for await` loops receive it like
+   * any other message.
+   *
+   * A page ends early once it has 2,000 related messages or 1,000 KiB of them, and `loadOlder`
+   * continues from there. For pages of more than 50 posts, both limits grow proportionally.
    * Messages with the same timestamp are always loaded together.
    *
-   * One message keeps up to 1,000 related ones. All related messages together can take up
-   * `maxListBytes` in memory, and each counts as at least 512 bytes. Beyond these limits, the
-   * channel first drops those whose target is not in `messages`, then those from anybody but the
-   * user and the target's author, and then the rest. In each group, the oldest go first.
-   *
-   * @default every message is a post
+   * Each message keeps up to 1,000 related messages. In total, related messages can take up
+   * `maxListBytes` of memory, with each counting as at least 512 bytes. Beyond these limits, the
+   * channel first drops related messages whose target is not in `messages`, then those from anyone
+   * other than the user and the target's author, and then the rest. Within each group, the oldest
+   * are dropped first.
    */
   readonly about?: About<T> | undefined
-  /** Lets only authors edit and delete their messages: {@link deleteForEveryone}. Needs `about`. */
+  /**
+   * Allows a message to be edited or deleted, but only by its author. Pass the result of
+   * {@link deleteForEveryone}. Requires the `about` option.
+   */
   readonly deletion?: Deletion<T> | undefined
   /**
-   * The newest page of the topic, as `store.page` has returned it with the same codec, for example on your server. Its messages are
-   * listed at once, until the channel has read them itself or has found that the nodes lack them. Messages of other topics are ignored.
+   * A page of messages to show while the channel loads. Pass the topic's newest page, as returned
+   * by `store.page` with the same codec, for example on your server. Its messages are listed
+   * immediately, and stay until the channel has loaded them itself or has found that the store
+   * nodes don't have them. Messages from other topics are ignored.
    *
-   * The page is only shown. It is not checked or saved, is never unread, and does not reach consumers or `for await`.
+   * The page is for display only. Its messages are not validated or saved, never count as unread,
+   * and are not delivered to consumers or `for await` loops.
    */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- options without a codec have to fit every codec, so only the calls check this type
   readonly initialPage?: InitialPageOption<any>['initialPage']
-  /** @default derived from the content topic */
+  /** The pubsub topic (shard) to use. By default, it is derived from the content topic. */
   readonly pubsubTopic?: string | undefined
-  /** How many messages {@link Channel.messages} has at first. @default 50, or as many as a larger `initialPage` lists */
+  /**
+   * The number of messages to load into {@link Channel.messages} initially. Defaults to 50, or to
+   * the number of posts in `initialPage` if that is larger.
+   */
   readonly pageSize?: number | undefined
   /**
-   * `'all'` loads and keeps the whole history. While it loads, `messages` grows and `status.completeSince` moves back. Past 100,000
-   * messages or `maxListBytes`, `synced` rejects and `status.error` is a {@link LimitExceededError}. The storage keeps the history for
-   * 90 days after the channel was last open, within the size given at `maxBytes`. @default one page
+   * Set this to `'all'` to load and keep the entire history. By default, only one page is loaded.
+   *
+   * While the history loads, `messages` grows and `status.completeSince` moves back in time. If the
+   * history exceeds 100,000 messages (or `maxMessages`, if that is higher) or `maxListBytes`,
+   * `synced` rejects and `status.error` is a {@link LimitExceededError}. The storage keeps the
+   * history for 90 days after the channel was last open, subject to the size limit described under
+   * `maxBytes`.
    */
   readonly history?: 'all' | undefined
-  /** False sends many messages at a time, so they may arrive in another order. @default true */
+  /**
+   * Whether to send messages in order. If false, multiple messages are sent concurrently, so they
+   * may arrive out of order.
+   *
+   * @default true
+   */
   readonly ordered?: boolean | undefined
-  /** Creates the rate limit proof of each message, for networks that require one. */
+  /** Creates the rate limit proof for each message, on networks that require one. */
   readonly proof?: OutboxOptions['proof']
-  /** The oldest messages leave {@link Channel.messages} when its payloads exceed this size. @default 33554432, 32 MiB */
+  /**
+   * The maximum total payload size of {@link Channel.messages}, in bytes. Beyond this size, the
+   * oldest messages are dropped from the list. Defaults to 32 MiB.
+   *
+   * @default 33554432
+   */
   readonly maxListBytes?: number | undefined
   /**
-   * Limit of one message. Senders and readers of larger messages than 149 KiB need it, unless the node has `network.maxMessageBytes`.
-   * It cannot raise that limit. @default that of the network once `connect` has returned, and 149 KiB before
+   * The maximum size of a single message, in bytes. Defaults to 149 KiB until `connect` has
+   * returned, and to the network's limit after that.
+   *
+   * To use messages larger than 149 KiB, both senders and readers must set this option, unless
+   * their light node has `network.maxMessageBytes` set. If `network.maxMessageBytes` is set, this
+   * option cannot raise it.
    */
   readonly maxMessageBytes?: number | undefined
   /**
-   * How many bytes of messages of all channels to keep in the storage.
+   * The maximum total size of the messages to keep in the storage, in bytes, across all of its
+   * channels. By default, there is no limit.
    *
-   * Consumers and `history: 'all'` may together keep the same amount again, but at least 64 MiB and at most 1 GiB. Undecodable messages
-   * do not count towards that amount. They have a separate allowance of at most `maxBytes`.
-   *
-   * @default no limit
+   * Consumers and channels with `history: 'all'` share an extra allowance of the same size, but no
+   * less than 64 MiB and no more than 1 GiB. Undecodable messages don't count towards that
+   * allowance: they have a separate one of at most `maxBytes`.
    */
   readonly maxBytes?: number | undefined
   /**
-   * How many messages of all channels to keep in the storage. The limits are checked from time to time, and a full storage may grow by
-   * 5 % in between. @default 10000
+   * The maximum number of messages to keep in the storage, across all of its channels. This also
+   * limits the length of {@link Channel.messages}. The storage's limits are enforced periodically,
+   * so a full storage may grow by 5% between checks.
+   *
+   * @default 10000
    */
   readonly maxMessages?: number | undefined
-  /** How long to keep messages, in milliseconds. @default 7776000000, 90 days */
+  /**
+   * How long to keep messages, in milliseconds. Defaults to 90 days.
+   *
+   * @default 7776000000
+   */
   readonly maxAgeMs?: number | undefined
-  /** The current time in milliseconds. @default the local clock, corrected for its skew from the network */
+  /**
+   * Returns the current time, in milliseconds since the Unix epoch. Defaults to the local clock,
+   * corrected for its skew relative to the network.
+   */
   readonly clock?: (() => number) | undefined
   /** @internal */
   readonly platform?: Partial<ChannelPlatform> | undefined

@@ -1,56 +1,71 @@
 import type { ChannelMessage } from './view/channel-message.ts'
 
-/** The state of a channel. Immutable: each change creates a new object. */
+/** The state of a channel. This object is immutable: each change creates a new one. */
 export interface ChannelStatus {
   /**
+   * How the channel currently receives new messages:
+   *
    * - `live`: messages arrive as they are published.
-   * - `polling`: no node pushes messages, so they are fetched every few seconds.
-   * - `offline`: no messages arrive, because there is no connection, or because the nodes refuse the topic. See `error`.
+   * - `polling`: no service node is pushing messages, so they are fetched every few seconds.
+   * - `offline`: no messages arrive, because there is no connection or the service nodes reject the
+   *   topic. See `error` for the cause.
    */
   readonly connection: 'live' | 'polling' | 'offline'
   /**
-   * From this time until `checkedUntil`, `messages` has everything that the store nodes had.
-   * `new Date(0)` means the whole history. Undefined until a store node has answered, even if
-   * `messages` already has saved messages.
+   * The start of the fully loaded history. From this time until `checkedUntil`, `messages` contains
+   * everything that the store nodes had. `new Date(0)` means that the entire history is loaded.
+   *
+   * Undefined until a store node has responded, even if `messages` already contains saved messages.
    */
   readonly completeSince: Date | undefined
-  /** The channel has received every message before this time that a store node had, except in `gaps`. */
+  /**
+   * The time up to which the channel has caught up. It has received every earlier message that a
+   * store node had, except for those in `gaps`.
+   */
   readonly checkedUntil: Date | undefined
   /**
-   * Periods that may lack messages. They are filled in the background, or by `loadOlder` if they have more than can be kept, or lie
-   * between an old unsent message and the newest page.
+   * The time ranges in which messages may be missing. Gaps are normally filled in the background.
+   * You need to call `loadOlder` to fill a gap that contains more messages than the channel can
+   * keep, or that lies between an old unsent message and the newest page.
    */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
   /**
-   * How far the clock of this computer is ahead (negative: behind), if it is off by seconds. The times of your messages are corrected.
-   * If a message with a corrected time is not stored, the next attempt uses this computer's clock.
+   * How far this device's clock is ahead of the network, in milliseconds (negative if it is
+   * behind). Only set if the clock is off by at least 2 seconds.
+   *
+   * The channel corrects the timestamps of your messages accordingly. If a message with a corrected
+   * timestamp is not stored, the next attempt uses the device's uncorrected clock.
    */
   readonly clockSkewMs: number | undefined
   /**
-   * How many messages of others, except related ones, have arrived since {@link Channel.markRead}
-   * was called in any tab. Late messages count, and so do those that only a new version of your app
-   * could decode. A first visit counts what it fetches: up to a few hundred messages of the last
-   * six hours.
+   * The number of messages from other users that have arrived since {@link Channel.markRead} was
+   * last called in any tab. Related messages, such as reactions, don't count. Late messages do, as
+   * do messages that only a newer version of your app was able to decode. On a first visit, the
+   * fetched messages count as unread: up to a few hundred from the last six hours.
    *
-   * After an upgrade of the library or a change of the channel's options, the messages may have to
-   * be counted again. If there are more than a hundred, `openChannel` does not wait. The count then
-   * grows in the background, and {@link Channel.synced} waits for it. Messages that a full storage
-   * had removed before this recount are missing until `loadOlder` fetches them again.
+   * After you upgrade the library or change the channel's options, the messages may have to be
+   * recounted. If there are more than a hundred, `openChannel` doesn't wait for the recount.
+   * Instead, the count grows in the background, and {@link Channel.synced} waits for it to finish.
+   * Messages that were evicted from a full storage before the recount are not counted until
+   * `loadOlder` fetches them again.
    *
-   * A message that its author has deleted leaves the count when it is erased. It counts until the
-   * next `markRead` if a full storage had removed it before the deletion came, or if it arrived
-   * before the last `markRead` and could only be decoded afterwards.
+   * A message that its author has deleted stops counting once it is erased. However, it still
+   * counts until the next `markRead` if it was evicted from a full storage before the deletion
+   * arrived, or if it arrived before the last `markRead` but could only be decoded afterwards.
    *
-   * If more than 1,000 messages have arrived since the last `markRead`, or more than 50 of them are
-   * deleted, a channel that opens subtracts the deleted ones in the background. Neither
-   * `openChannel` nor `synced` waits for that, so the count starts too high.
+   * If more than 1,000 messages have arrived since the last `markRead`, or more than 50 of them
+   * have been deleted, a newly opened channel subtracts the deleted messages in the background.
+   * Neither `openChannel` nor `synced` waits for this, so the count is too high at first.
    */
   readonly unread: number
-  /** How many messages the codec could not decode. They are not in the list. */
+  /** The number of messages that the codec could not decode. They are left out of `messages`. */
   readonly undecodable: number
   /**
-   * What is wrong with the storage or the connection, or why none of the messages from other users could be decoded. It is cleared when
-   * the problem is over. A {@link NotStoredError} says that failed messages were dropped; see {@link Channel.flush}.
+   * The current problem with the storage or the connection, or the reason why none of the messages
+   * from other users could be decoded. It is cleared once the problem is resolved.
+   *
+   * A {@link NotStoredError} means that the storage had to drop some failed messages. See
+   * {@link Channel.flush}.
    */
   readonly error: Error | undefined
 }
@@ -61,175 +76,231 @@ export type EphemeralMessage<T> = Pick<
   'id' | 'data' | 'sentAt' | 'isOwn' | 'signer'
 >
 
-/** Options of {@link Channel.send}. */
+/** Options for {@link Channel.send}. */
 export interface SendOptions {
   /**
-   * Sends the message now or never. It is not queued or stored, and only reaches
-   * {@link Channel.onEphemeral}.
+   * If true, the message is sent immediately or not at all. It is not queued or stored, and is only
+   * delivered to {@link Channel.onEphemeral} listeners.
    *
-   * If `send` rejects, an ephemeral message may still have been sent.
+   * An ephemeral message may have been sent even if `send` rejects.
    *
    * @default false
    */
   readonly ephemeral?: boolean | undefined
   /**
-   * Makes the call safe to repeat: for 30 days, another call with this key on this topic sends nothing, and returns the id of the first
-   * message. That also holds if the first message was cancelled.
+   * An idempotency key that makes the call safe to repeat. For 30 days, another call with the same
+   * key on the same topic sends nothing and returns the id of the first message, even if that
+   * message was cancelled.
    */
   readonly key?: string | undefined
 }
 
 /**
- * What {@link Channel.cancel} has found.
+ * The result of {@link Channel.cancel}.
  *
- * - `cancelled`: no node has accepted the message, and only one that has refused it can have seen it. It is gone from `messages`.
- * - `may-have-left`: an attempt had started, and nobody knows how it ended. The message stays, with the status `unknown` until a node
+ * - `cancelled`: no service node accepted the message, and only a service node that rejected it can
+ *   have seen it. The message is removed from `messages`.
+ * - `may-have-left`: an attempt to send the message had already started, and its outcome is
+ *   unknown. The message stays in `messages`, with the status `unknown` until a service node
  *   delivers it.
- * - `sent`: a node has accepted it. The message stays.
+ * - `sent`: a service node had already accepted the message. It stays in `messages`.
  */
 export type CancelOutcome = 'cancelled' | 'may-have-left' | 'sent'
 
-/** Options of {@link Channel.synced} and {@link Channel.flush}. */
+/** Options for {@link Channel.synced} and {@link Channel.flush}. */
 export interface WaitOptions {
-  /** Ends the wait, which then rejects with the signal's reason. */
+  /** Aborts the wait. The call rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
-  /** How long to wait, in milliseconds. @default until there has been no progress for a minute */
+  /**
+   * The maximum time to wait, in milliseconds. Defaults to an idle timeout of one minute, which
+   * restarts whenever the call makes progress.
+   */
   readonly timeoutMs?: number | undefined
 }
 
-/** Options of {@link Channel.consume}. */
+/** Options for {@link Channel.consume}. */
 export interface ConsumeOptions {
-  /** Ends the call after the current message. It then rejects with the signal's reason. */
+  /**
+   * Stops the consumer once the current message has been handled. The call then rejects with the
+   * signal's reason.
+   */
   readonly signal?: AbortSignal | undefined
-  /** Skips messages from before this time. Only the value of the very first call counts. @default none are skipped */
+  /**
+   * Skips messages sent before this time. This option only takes effect the first time a consumer
+   * runs, and is ignored in later calls with the same name. By default, no messages are skipped.
+   */
   readonly since?: Date | undefined
 }
 
 /**
- * A conversation on a content topic: stored, missed and new messages in one list, and reliable sending. `for await` delivers the
- * messages that are sent from now on, until the channel is closed. A loop that falls further behind than `messages` can hold skips the
- * oldest ones. To miss none, use {@link Channel.consume}.
+ * A conversation on a content topic. A channel combines saved, missed and new messages in one list,
+ * and sends messages reliably.
+ *
+ * Iterating over a channel with `for await` yields the messages that are sent from that point on,
+ * until the channel is closed. If the loop falls behind by more messages than `messages` can hold,
+ * it skips the oldest ones. To handle every message, use {@link Channel.consume}.
  */
 export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> {
   /**
-   * The newest messages, oldest first. Stays the same array until a message is added or changes. Past `maxMessages` or `maxListBytes`,
-   * new messages push out the oldest.
+   * The most recent messages, ordered from oldest to newest. The array keeps its identity until a
+   * message is added or changed. Once the list exceeds `maxMessages` or `maxListBytes`, new
+   * messages evict the oldest ones.
    */
   readonly messages: readonly ChannelMessage<T>[]
-  /** Stays the same object until something changes. */
+  /** The current state of the channel. The object keeps its identity until the state changes. */
   readonly status: ChannelStatus
-  /** Calls a listener when `messages` or `status` have changed. Returns a function that removes it. Works without `this`. */
+  /**
+   * Adds a listener that is called whenever `messages` or `status` changes. Returns a function that
+   * removes the listener. You can pass `onChange` around without binding it.
+   */
   readonly onChange: (listener: () => void) => () => void
-  /** Calls a listener with each ephemeral message, your own too. Returns a function that removes it. Works without `this`. */
+  /**
+   * Adds a listener that is called with each ephemeral message, including your own. Returns a
+   * function that removes the listener. You can pass `onEphemeral` around without binding it.
+   */
   readonly onEphemeral: (listener: (message: EphemeralMessage<T>) => void) => () => void
   /**
-   * Sends a message, as soon as there is a connection. Encodes it at once.
+   * Queues a message and sends it as soon as there is a connection. The data is encoded
+   * immediately.
    *
-   * In one storage, up to 1,000 messages or 16 MiB can wait to be sent. If that queue is full, the
-   * call waits for room. It rejects if no message has left the queue for five seconds. In a
-   * consumer's handler, it keeps waiting instead.
+   * Each storage can queue up to 1,000 unsent messages or 16 MiB. If the queue is full, the call
+   * waits for space, and rejects if no message has left the queue for five seconds. Inside a
+   * consumer's handler, it keeps waiting instead of rejecting.
    *
-   * A message is saved before it is sent. In a `pagehide` listener, the page usually ends before
-   * that, and the message is lost.
+   * A message is saved before it is sent. If you call `send` in a `pagehide` listener, the page
+   * usually closes before the save completes, and the message is lost.
    *
-   * @returns the id of the message, once it is stored in this browser and in `messages`; if it is
-   * ephemeral, once it is published
-   * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError},
-   * {@link StorageFullError}, {@link StorageError} or {@link ClosedError}. In all these cases
-   * nothing is sent, unless the message is ephemeral
-   * @throws a {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral
-   * message within five seconds
+   * If the call throws one of the errors below, nothing is sent, unless the message is ephemeral.
+   *
+   * @returns the id of the message, once the message has been saved locally and added to `messages`
+   * or, if it is ephemeral, once it has been published
+   * @throws the codec's error if the data cannot be encoded
+   * @throws a {@link MessageTooLargeError} if the message exceeds the size limit
+   * @throws a {@link LimitExceededError} if the queue stays full
+   * @throws a {@link StorageFullError} or {@link StorageError} if the message cannot be saved
+   * @throws a {@link ClosedError} if the channel is closed
+   * @throws a {@link ConnectionError} or {@link TimeoutError} if no service node accepts an
+   * ephemeral message within five seconds
    */
   send(data: Input, options?: SendOptions): Promise<string>
   /**
-   * Returns a message by its id, for example to show a quote. Looks in the list, then in the index of the storage, and asks no node.
-   * Call it again when `messages` changes, which it does with every related message, also one about a message outside the list.
+   * Looks up a message by id, for example to show a quote. Searches `messages`, then the storage's
+   * index, and never queries a service node.
    *
-   * @returns undefined if this device does not have the message, or cannot decode it; {@link Channel.loadOlder} may fetch it
-   * @throws a {@link StorageError} or {@link ClosedError}
+   * To keep the result up to date, call `get` again whenever `messages` changes. `messages` changes
+   * with every related message, such as an edit, even if its target is not in the list.
+   *
+   * @returns the message, or undefined if this device doesn't have it or cannot decode it.
+   * {@link Channel.loadOlder} may fetch a missing message.
+   * @throws a {@link StorageError} if the storage cannot be read
+   * @throws a {@link ClosedError} if the channel is closed
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /**
-   * Without an argument, resends everything that has failed in this channel, oldest first. That includes reactions and deletions that are
-   * not in `messages`. It leaves out cancelled messages, and published ones that only lack a store node's answer.
+   * Resends all of this channel's failed messages, oldest first, when called without an argument.
+   * This includes reactions and deletions that are not in `messages`. It skips cancelled messages,
+   * and published messages that are only missing a store node's confirmation.
    */
   retry(...none: string[]): Promise<void> // With an empty list of parameters, apps' mocks and wrappers would not compile.
-  /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
+  /**
+   * Resends a message whose status is `unknown`, `failed`, or `published` with a `reason`.
+   * Recipients don't see a duplicate.
+   */
   retry(id: string): Promise<void>
   /**
-   * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless
-   * the outcome is `cancelled`. Other messages are still sent, and {@link Channel.flush} does not
-   * wait for this one.
+   * Stops sending a message, regardless of which tab is sending it. The message is only sent again
+   * if you call {@link Channel.retry}, which is not possible if the outcome is `cancelled`. Other
+   * messages are still sent, and {@link Channel.flush} no longer waits for this one.
    *
-   * You may have unsent messages that are `about` this one. If it was not sent yet, they are
-   * dropped too, except deletions. If it may have been sent, only its edits are dropped. That needs
-   * the option `deletion`, without which the channel cannot tell which messages are edits. If a
-   * service node has accepted the message, its edits are still sent.
+   * If you have unsent messages that target this message (see the `about` option), what happens to
+   * them depends on this message's progress:
    *
-   * @throws an {@link InvalidArgumentError} if there is no such message
-   * @throws a {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
+   * - If it has not been sent yet, they are dropped too, except for deletions.
+   * - If it may have been sent, only the edits are dropped. This requires the `deletion` option,
+   *   without which the channel cannot tell which messages are edits.
+   * - If a service node has accepted it, the edits are still sent.
+   *
+   * @throws an {@link InvalidArgumentError} if there is no message with this id
+   * @throws a {@link StorageError} or {@link StorageFullError} if the storage fails or is full
+   * @throws a {@link ClosedError} if the channel is closed
    */
   cancel(id: string): Promise<CancelOutcome>
   /**
-   * Deletes a message from this device, in all tabs, and stops sending it. It is never fetched
-   * again. If the storage does not have it yet, it is refused when it arrives. Service nodes and
-   * other readers keep their copies.
+   * Deletes a message from this device, in all tabs, and stops sending it. The message is never
+   * fetched again. If it is not in the storage yet, it is discarded when it arrives. Service nodes
+   * and other readers keep their copies.
    *
-   * For your unsent messages that are `about` this one, the rules of {@link Channel.cancel} apply.
+   * Your unsent messages that target this message (see the `about` option) are handled as described
+   * in {@link Channel.cancel}.
    *
-   * `remove` and `cancel` have to write, so a storage reserves 256 KiB for them in case the disk
-   * fills up (32 KiB in SQLite, which also needs room for its log). Chromium frees deleted records
-   * late, so there the reserve may last for only one message.
+   * Because `remove` and `cancel` need to write to the storage, it reserves 256 KiB for them in
+   * case the disk fills up (32 KiB in SQLite, which also needs space for its log). Chromium is slow
+   * to reclaim the space of deleted records, so in that browser the reserve may only be enough for
+   * one message.
    *
-   * @throws a {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message
-   * may still be there
+   * If the call rejects, the message may not have been deleted.
+   *
+   * @throws a {@link StorageError} or {@link StorageFullError} if the storage fails or is full
+   * @throws a {@link ClosedError} if the channel is closed
    */
   remove(id: string): Promise<void>
   /**
-   * Waits until a store node has every message that was sent so far. Giving up the wait does not stop the sending.
+   * Waits until every message that you have sent so far has reached a store node. Sending continues
+   * even if the wait is aborted or times out.
    *
-   * @throws a {@link NotStoredError} with the ids of the messages that are not stored in time.
-   * Messages that are `failed` or `unknown` cause this error too, until you retry or cancel them.
-   * So do those that the storage had to drop, until a call has nothing else to report
+   * @throws a {@link NotStoredError} with the ids of the messages that were not stored in time.
+   * Messages with the status `failed` or `unknown` also cause this error, until you retry or cancel
+   * them. So do messages that the storage had to drop, until a `flush` call has reported them with
+   * no other failures.
    */
   flush(options?: WaitOptions): Promise<void>
   /**
-   * Waits until the channel has the newest messages that the store nodes have now. With `history: 'all'`, waits for all of them.
+   * Waits until the channel has fetched the newest messages that the store nodes currently have.
+   * With `history: 'all'`, waits for the entire history.
    *
-   * Call it after a login. It ends the pause after a failed `connect`, and lets the tabs call `connect` again if the nodes refuse the peer id.
+   * Call this method after the user logs in. It skips the retry delay after a failed `connect`, and
+   * lets the tabs call `connect` again if the service nodes reject the peer id.
    *
-   * @throws a {@link TimeoutError} with {@link ChannelStatus.error} as its `cause`; without
-   * `timeoutMs`, the reason why no node answers
-   * @throws a {@link LimitExceededError} if the whole history is too large
+   * @throws a {@link TimeoutError} if `timeoutMs` elapses. Its `cause` is
+   * {@link ChannelStatus.error}.
+   * @throws the error that explains why no store node is responding, if you didn't set `timeoutMs`
+   * @throws a {@link LimitExceededError} if the entire history is too large
    */
   synced(options?: WaitOptions): Promise<void>
   /**
-   * Adds older messages to `messages`, from this browser or from the nodes. The list may then exceed `maxMessages` and `maxListBytes`.
-   * While the page is still connecting, the call waits for up to 30 seconds.
+   * Adds older messages to `messages`, from the local storage or from store nodes. This can grow
+   * the list beyond `maxMessages` and `maxListBytes`. If the channel is still connecting, the call
+   * waits for up to 30 seconds.
    *
-   * @param count - at most this many. @default the `pageSize` of the channel
-   * @returns `end` if no node that was asked has older ones; `offline` if none could be asked
+   * @param count - the maximum number of messages to add. Defaults to the channel's `pageSize`.
+   * @returns `more` if there may be even older messages, `end` if none of the queried store nodes
+   * has any, or `offline` if no store node could be queried
    */
   loadOlder(count?: number): Promise<'more' | 'end' | 'offline'>
   /** Marks the messages that have arrived so far as read, in all tabs. See {@link ChannelStatus.unread}. */
   markRead(): Promise<void>
   /**
-   * Passes each message to a handler at least once, oldest first, and continues where the last call with this name stopped.
-   * One call with a name runs at a time, and others wait, also in other tabs. Resolves when the channel is closed.
-   * A consumer pauses while its tab is frozen.
+   * Runs a consumer: a named reader that passes each message to a handler at least once, oldest
+   * first, and resumes where the previous call with the same name left off. Resolves when the
+   * channel is closed.
    *
-   * After an absence, newer messages wait while older ones are fetched, and while there is no connection. They stop waiting if the nodes
-   * answer but deliver nothing for 150 seconds. A message that reaches the nodes late is handled late. If the handler is slow, fetching
-   * pauses before the storage overflows.
+   * Only one call with a given name runs at a time, across all tabs, and any others wait for it to
+   * end. A consumer pauses while its tab is frozen.
    *
-   * When nothing else waits, each call retries the messages that the codec refused earlier, so that a new version of your app gets them.
-   * The storage keeps the newest 1,000 of those for each topic, as far as they fit into `maxBytes`.
+   * When the consumer is catching up, it holds back newer messages while older ones are being
+   * fetched, and while there is no connection. It releases them if the store nodes respond but
+   * deliver nothing for 150 seconds. A message that reaches the service nodes late is also handled
+   * late. If the handler is slow, fetching pauses before the storage overflows.
    *
-   * @throws what the handler throws; the next call starts with that message
-   * @throws a {@link LimitExceededError} if messages were removed before they were handled; the
-   * next call continues after them
-   * @throws a {@link StorageError} or {@link StorageFullError} if the position cannot be saved, or
-   * was deleted, as by `deleteConsumer`
+   * When no other messages are waiting, each call retries the messages that previously failed to
+   * decode, so that a new version of your app can handle them. The storage keeps the newest 1,000
+   * such messages per topic, as long as they fit within `maxBytes`.
+   *
+   * @throws any error that the handler throws. The next call starts with the same message.
+   * @throws a {@link LimitExceededError} if messages were evicted before they were handled. The
+   * next call continues with the remaining messages.
+   * @throws a {@link StorageError} or {@link StorageFullError} if the consumer's position cannot be
+   * saved or has been deleted, for example by `deleteConsumer`
    */
   consume(
     name: string,
@@ -237,8 +308,11 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
     options?: ConsumeOptions
   ): Promise<void>
   /**
-   * Ends this channel. Messages that were not sent stay stored, and are sent by another tab or on the next start. Without `storage`,
-   * waits up to five seconds for them. If some have to be given up, `status.error` is a {@link NotStoredError} with their ids.
+   * Closes the channel. Unsent messages stay in the storage, and are sent by another tab or the
+   * next time your app starts.
+   *
+   * Without the `storage` option, the call waits up to five seconds for unsent messages to go out.
+   * If any have to be abandoned, `status.error` is set to a {@link NotStoredError} with their ids.
    */
   close(): Promise<void>
 }

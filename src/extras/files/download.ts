@@ -13,7 +13,7 @@ import { CIPHER_BYTES, decodeParts, MAX_PART_BYTES, type Part } from './parts.ts
 import { parseReference, type Reference, toPartsTopic } from './reference.ts'
 import { runTransfer, TRANSFER_OPTIONS, type Transfer, type TransferOptions } from './transfer.ts'
 
-/** What {@link downloadFile} needs. */
+/** The clients that {@link downloadFile} needs. */
 export interface DownloadClients {
   readonly store: Pick<StoreClient, 'lookup'>
 }
@@ -26,21 +26,26 @@ const NEW_PART_MS = MAX_ARRIVAL_MS
 const NEW_PART_RETRIES = 5
 
 /**
- * Downloads a file. Everybody with the same reference gets the same bytes, or an error. Continues after a lost connection.
+ * Downloads a file. Everyone who downloads the same reference gets either the same bytes or an
+ * error. If the connection is lost, the download resumes automatically.
  *
- * @param reference - from {@link uploadFile}
- * @returns the file. Its type is the sender's only for AVIF, BMP, GIF, JPEG, PNG, WebP, sound, video and plain text. Otherwise it is
- * `application/octet-stream`, so that a blob URL cannot run the sender's scripts in your page's origin
- * @throws the errors of {@link describeFile}, before any traffic
- * @throws a {@link FileExpiredError} if every store node has answered, and a part is missing. For a
- * new file this takes about six seconds, because parts may still be on their way
- * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if
- * no node has a store
- * @throws a {@link LimitExceededError} if an old node, which cannot look up hashes, sends 8 MB of
- * other messages
- * @throws a {@link TimeoutError} if nodes stay out of reach; `cause` says why
+ * @param reference - the file reference returned by {@link uploadFile}
+ * @returns the file. It keeps the sender's media type only for AVIF, BMP, GIF, JPEG, PNG, WebP,
+ * audio, video and plain text. Any other file gets `application/octet-stream`, so that a blob URL
+ * cannot run the sender's scripts in your page's origin.
+ * @throws the same errors as {@link describeFile}, before making any network requests
+ * @throws a {@link FileExpiredError} if every store node has responded and a part is still missing.
+ * For a newly uploaded file, this takes about six seconds, because parts may still be in transit.
+ * @throws an {@link UnsupportedError} if the page is served over plain HTTP (except from
+ * localhost), or if none of the service nodes is a store node
+ * @throws a {@link LimitExceededError} if an older store node that cannot look up messages by hash
+ * sends 8 MB of unrelated messages
+ * @throws a {@link TimeoutError} if the store nodes remain unreachable. Its `cause` has the
+ * details.
  * @throws a {@link DecryptionError} if the sender's parts do not match the reference
- * @throws a refusal, such as {@link RemoteStatusError} with status 403, if no other node has the file; or the signal's own reason
+ * @throws a store node's error, such as a {@link RemoteStatusError} with status 403, if that node
+ * rejects the request and no other node has the file
+ * @throws the signal's reason if the call is aborted
  *
  * @example
  * ```ts

@@ -1,12 +1,15 @@
 /**
- * `waku-light/files`: sends files of up to 25 MB as encrypted parts that store nodes keep, with a short reference that fits into any message.
+ * `waku-light/files`: sends files of up to 25 MB. A file is split into encrypted parts, which store
+ * nodes keep, and is identified by a short reference that fits in any message.
  *
  * @example
  * ```ts
  * import { downloadFile, uploadFile } from 'waku-light/files'
  *
  * const clients = { lightPush: new LightPushClient(node), store: new StoreClient(node) }
- * const reference = await uploadFile(clients, new Blob(['hello']), { contentTopic: '/my-app/1/chat/json' })
+ * const reference = await uploadFile(clients, new Blob(['hello']), {
+ *   contentTopic: '/my-app/1/chat/json'
+ * })
  * const blob = await downloadFile(clients, reference)
  * ```
  *

@@ -6,16 +6,22 @@ import { InvalidArgumentError, LimitExceededError, UnsupportedError } from '../.
 import { cleanName, shortenName } from './name.ts'
 import { canBelong, decodePart, ENTRY_BYTES, encodeParts, type Part } from './parts.ts'
 
-/** The size limit of a file: 25 MB. */
+/** The maximum size of a file, in bytes (25 MB). */
 export const MAX_FILE_BYTES = 25_000_000
 
-/** What a reference says about its file. */
+/** The metadata in a file reference, as returned by {@link describeFile}. */
 export interface FileInfo {
-  /** In bytes. A download has exactly this size, or fails. */
+  /** The size of the file, in bytes. A successful download always has exactly this size. */
   readonly size: number
-  /** The sender's name for the file, or empty. Slashes, control characters and a leading dot are replaced by `_`; `.pdf` becomes `_.pdf`. */
+  /**
+   * The file name provided by the sender, or an empty string. Slashes, control characters and a
+   * leading dot are replaced with `_`. A bare extension such as `.pdf` becomes `_.pdf`.
+   */
   readonly name: string
-  /** The media type that the sender states, or empty. Show it, but do not give it to a `Blob`: HTML and SVG run scripts. */
+  /**
+   * The media type claimed by the sender, or an empty string. You can display it, but don't use it
+   * as the type of a `Blob`, because HTML and SVG files can run scripts.
+   */
   readonly type: string
 }
 
@@ -49,11 +55,11 @@ const CHECK_BYTES = 4
 const MAX_CHARACTERS = 2_000
 
 /**
- * Reads size, name and type from a reference, without any traffic.
+ * Reads a file's size, name and media type from its reference, without making any network requests.
  *
- * @throws an {@link InvalidArgumentError} if it is malformed
- * @throws an {@link UnsupportedError} if it has a newer format
- * @throws a {@link LimitExceededError} if it states more than {@link MAX_FILE_BYTES}
+ * @throws an {@link InvalidArgumentError} if the reference is malformed
+ * @throws an {@link UnsupportedError} if the reference uses a newer format
+ * @throws a {@link LimitExceededError} if the file's size exceeds {@link MAX_FILE_BYTES}
  *
  * @example
  * ```ts

@@ -6,23 +6,34 @@ import { PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { CallOptions, ProgressEvent } from '../../options.ts'
 
-/** `files:progress` comes at the start and with each part, `files:pause` before a wait. Later versions may add new kinds. */
+/**
+ * A progress event for an upload or download. `files:progress` is emitted at the start and after
+ * each part, and `files:pause` is emitted before the transfer pauses. Future versions may add more
+ * event types.
+ */
 export type FileProgress = ProgressEvent<
   'files:progress' | 'files:pause',
   {
-    /** How much of the file has been transferred. Never decreases. */
+    /** The number of bytes transferred so far. This value never decreases. */
     readonly bytes: number
     readonly totalBytes: number
-    /** In a pause: why the last attempt failed. */
+    /** The reason why the last attempt failed. Only set on `files:pause` events. */
     readonly error?: unknown
-    /** In a pause for a new quota of rate limit proofs: its end, in milliseconds since the Unix epoch. */
+    /**
+     * When the pause ends, in milliseconds since the Unix epoch. Only set while the transfer is
+     * waiting for a new quota of rate limit proofs.
+     */
     readonly waitingUntilMs?: number | undefined
   }
 >
 
-/** Options of {@link uploadFile} and {@link downloadFile}. */
+/** Options for {@link uploadFile} and {@link downloadFile}. */
 export interface TransferOptions extends CallOptions<FileProgress> {
-  /** Time limit of the whole transfer, in milliseconds; `Infinity` outlasts any outage. @default 120000 without progress */
+  /**
+   * The timeout for the entire transfer, in milliseconds. Pass `Infinity` to wait out any outage.
+   * Defaults to an idle timeout of two minutes, which restarts whenever the transfer makes
+   * progress.
+   */
   readonly timeoutMs?: number | undefined
 }
 

@@ -11,49 +11,74 @@ import { assertFileSize, formatReference, KEY_BYTES, MAX_TEXT_BYTES } from './re
 import { runTransfer, TRANSFER_OPTIONS, type TransferOptions } from './transfer.ts'
 import { Uploader } from './uploader.ts'
 
-/** What {@link uploadFile} needs. */
+/** The clients that {@link uploadFile} needs. */
 export interface UploadClients {
   readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
   readonly store: Pick<StoreClient, 'has'>
 }
 
-/** Options of {@link uploadFile}. */
+/** Options for {@link uploadFile}. */
 export interface UploadOptions extends TransferOptions {
-  /** A content topic of your app. The parts get another one, with the same application and version. */
+  /**
+   * Any of your app's content topics. The file's parts are published on a separate content topic
+   * with the same application name and version.
+   */
   readonly contentTopic: string
-  /** For static sharding. The reference carries it. @default derived from the content topic, or the only one in use */
+  /**
+   * The pubsub topic (shard) to publish on, for networks with static sharding. It is included in
+   * the file reference. By default, it is derived from the content topic, or is the network's only
+   * pubsub topic.
+   */
   readonly pubsubTopic?: string | undefined
   /**
-   * Creates the rate limit proof of each part. A file of up to 150 kB needs one. A larger file needs 6.6 for each MB, and one more for the
-   * list of its parts. If the quota is used up, the upload waits for the next one.
+   * Creates the rate limit proof for each part. A file of up to 150 kB needs one proof. A larger
+   * file needs 6.6 proofs per MB, plus one for the list of its parts. If the quota is exhausted,
+   * the upload waits for the next quota.
    */
   readonly proof?: RateLimitProver | undefined
-  /** Returns the time in milliseconds since the Unix epoch. Stores drop parts that are more than 20 s off. @default Date.now */
+  /**
+   * Returns the current time, in milliseconds since the Unix epoch. Store nodes drop parts whose
+   * timestamp is off by more than 20 seconds.
+   *
+   * @default Date.now
+   */
   readonly clock?: (() => number) | undefined
 }
 
 /**
- * Encrypts a file with a new key, publishes it in parts, and resolves when store nodes say that they have all of them. Continues
- * after a lost connection. Parts get smaller if a node refuses their size, or if they take over 20 seconds to send. If you abort the
- * upload, the parts that were sent stay at the nodes, where nobody can read them.
+ * Encrypts a file with a new key and publishes it in parts. Resolves once store nodes have
+ * confirmed every part.
  *
- * @param file - at most {@link MAX_FILE_BYTES}. The reference carries its type, and the name of a `File`, up to 255 bytes each.
- * A longer name keeps its extension
- * @returns the reference: about 200 characters. It holds the key, so whoever reads it can download the file
- * @throws an {@link InvalidArgumentError}, or {@link LimitExceededError} for a file that is too
- * large, before any traffic
- * @throws an {@link InvalidArgumentError} if the file is changed or deleted during the upload
- * @throws an {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if
- * no node has a store
- * @throws a {@link NotStoredError} if nodes accept the parts but do not store them, which a wrong
- * clock causes
- * @throws a {@link TimeoutError} if nodes stay busy or out of reach; `cause` says why
- * @throws a refusal of all nodes, such as {@link RemoteStatusError} with status 403, or the signal's own reason
+ * If the connection is lost, the upload resumes automatically. It switches to smaller parts if a
+ * service node rejects a part as too large, or if a part takes more than 20 seconds to send. If you
+ * abort the upload, the parts that were already sent remain on the service nodes, but no one can
+ * read them.
+ *
+ * @param file - the file to upload, no larger than {@link MAX_FILE_BYTES}. The reference includes
+ * its media type and, for a `File`, its name, each limited to 255 bytes. A longer name is truncated
+ * but keeps its extension.
+ * @returns the file reference, a string of about 200 characters. It contains the key, so anyone who
+ * has the reference can download the file.
+ * @throws an {@link InvalidArgumentError} if an argument is invalid, before making any network
+ * requests
+ * @throws a {@link LimitExceededError} if the file is too large, before making any network requests
+ * @throws an {@link InvalidArgumentError} if the file is modified or deleted during the upload
+ * @throws an {@link UnsupportedError} if the page is served over plain HTTP (except from
+ * localhost), or if none of the service nodes is a store node
+ * @throws a {@link NotStoredError} if service nodes accept the parts but don't store them, which
+ * happens when the device's clock is wrong
+ * @throws a {@link TimeoutError} if the service nodes remain busy or unreachable. Its `cause` has
+ * the details.
+ * @throws a service node's error, such as a {@link RemoteStatusError} with status 403, if all
+ * service nodes reject the upload
+ * @throws the signal's reason if the call is aborted
  *
  * @example
  * ```ts
  * const clients = { lightPush: new LightPushClient(node), store: new StoreClient(node) }
- * const reference = await uploadFile(clients, new Blob(['hello']), { contentTopic: '/my-app/1/chat/json' })
+ * const reference = await uploadFile(clients, new Blob(['hello']), {
+ *   contentTopic: '/my-app/1/chat/json'
+ * })
  * ```
  */
 export async function uploadFile(

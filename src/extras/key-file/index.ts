@@ -1,5 +1,5 @@
 /**
- * `waku-light/key-file`: keep a key pair in a file, in Node.js.
+ * `waku-light/key-file`: saves a key pair to a file and loads it again, in Node.js.
  *
  * @module key-file
  */

@@ -14,17 +14,21 @@ import { decodeText, parseKeyText } from './key-text.ts'
 import { createPrivateFile, readPrivateFile } from './private-file.ts'
 
 /**
- * Loads a key pair from a file, and creates the file on first use, readable only by its owner. Processes that start together get the
- * same key pair. The file holds `formatKey(privateKey)`, or the key in hex.
+ * Loads a key pair from a file. If the file doesn't exist, it is created with a new key and is
+ * readable only by its owner. Processes that start at the same time get the same key pair. The file
+ * contains the private key, either as returned by `formatKey(privateKey)` or in hex. An existing
+ * file is never modified.
  *
- * On Windows, the file has the permissions of its folder, which are not checked. If your platform mounts a secret that all users can
- * read, read the text yourself and call `toKeyPair(parseKey(text))`.
+ * On Windows, the file inherits the permissions of its folder, and these are not checked. If your
+ * platform mounts secrets as world-readable files, read the file yourself and call
+ * `toKeyPair(parseKey(text))`.
  *
- * @param file - a path or a `file:` URL; its folder must exist, on a file system with hard links
- * @throws an {@link InvalidArgumentError} if that is not the name of a file
- * @throws a {@link StorageError} if the file holds no private key, if other users have access to
- * it, or if it cannot be read or written. An existing file is never changed
- * @throws a {@link StorageFullError} if there is no room for the file
+ * @param file - a path or a `file:` URL. The folder must already exist, on a file system that
+ * supports hard links.
+ * @throws an {@link InvalidArgumentError} if `file` is not a valid path or file URL
+ * @throws a {@link StorageError} if the file doesn't contain a private key, is accessible to other
+ * users, or cannot be read or written
+ * @throws a {@link StorageFullError} if there is not enough disk space for the file
  *
  * @example
  * ```ts
@@ -36,12 +40,12 @@ export async function loadKeyFile(file: string | URL): Promise<KeyPair> {
 }
 
 /**
- * Creates a file for {@link loadKeyFile} with a key that you have already, from a backup or another device. Does nothing if the file has
- * this key.
+ * Saves an existing private key, for example from a backup or another device, to a file that
+ * {@link loadKeyFile} can read. Does nothing if the file already contains this key.
  *
- * @throws an {@link InvalidArgumentError} if it is not a private key
- * @throws a {@link StorageError} if the file has another key, which stays; otherwise as
- * {@link loadKeyFile}
+ * @throws an {@link InvalidArgumentError} if `privateKey` is not a valid private key
+ * @throws a {@link StorageError} if the file contains a different key. The file is left unchanged.
+ * @throws the same errors as {@link loadKeyFile}
  */
 export async function saveKeyFile(file: string | URL, privateKey: Uint8Array): Promise<KeyPair> {
   const path = toPath(file)

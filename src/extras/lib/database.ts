@@ -11,22 +11,36 @@ import { deleteLeftover, isMissing, startWaiting, withSharedLock } from './lefto
 const OPEN_TIMEOUT_MS = 10_000
 const FIRST_REOPEN_MS = 100
 
-/** A script has `deleted` the database, a newer version of the app has `upgraded` it, or the user or the browser has `cleared` it. */
+/**
+ * How a database was lost: a script `deleted` it, a newer version of the app `upgraded` it, or the
+ * user or the browser `cleared` it.
+ */
 export type Loss = 'deleted' | 'upgraded' | 'cleared'
 
-/** Options of a {@link Database}. */
+/** Options for opening an IndexedDB {@link Database}. */
 export interface DatabaseOptions {
   readonly version: number
   /**
-   * Creates the object stores, or migrates them from `oldVersion`, which is 0 for a new database. It may await requests of its
-   * transaction, and nothing else. If it fails or the tab is killed, the database stays as it was.
+   * Creates the object stores, or migrates them from `oldVersion`, which is 0 for a new database.
+   * The callback may only await requests that belong to the upgrade transaction. If it fails or the
+   * tab is killed, the database is left unchanged.
    */
   readonly upgrade: (open: IDBOpenDBRequest, oldVersion: number) => unknown
-  /** Limits the wait for the database, but not a migration. @default 10000 */
+  /**
+   * The timeout for opening the database, in milliseconds. It doesn't apply to migrations.
+   *
+   * @default 10000
+   */
   readonly timeoutMs?: number | undefined
-  /** If the database is not there at first, it is not created, and every operation rejects with the reason `lost`. */
+  /**
+   * If true, the database must already exist when it is first opened. A missing database is not
+   * created, and every operation rejects with the reason `lost`.
+   */
   readonly shouldExist?: boolean | undefined
-  /** After these losses, the database starts again empty. After any other, every operation rejects. */
+  /**
+   * The kinds of data loss after which the database is recreated empty. After any other kind, every
+   * operation rejects.
+   */
   readonly survives?: readonly Loss[] | undefined
   readonly onLost?: ((error: StorageError, loss: Loss) => void) | undefined
 }

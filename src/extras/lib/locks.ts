@@ -1,6 +1,9 @@
 /** The part of the Web Locks API (`navigator.locks`) that this package uses. */
 export interface Locks {
-  /** Runs the callback while holding the lock; passes `null` if `ifAvailable` is set and another holder has the lock. */
+  /**
+   * Runs the callback while holding the lock. If `ifAvailable` is set and the lock is already held,
+   * the callback receives `null` instead.
+   */
   request<T>(
     name: string,
     options: { readonly signal?: AbortSignal; readonly ifAvailable?: boolean },

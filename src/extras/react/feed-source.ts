@@ -8,17 +8,28 @@ import { FilterClient } from '../filter/filter-client.ts'
 import { feedsOf, type SharedFeed } from './shared-feeds.ts'
 import type { NodeOutcome } from './use-node.ts'
 
-/** Options of {@link useFeed}. */
+/** Options for {@link useFeed}. */
 export interface UseFeedOptions<T> extends Omit<FeedOptions<T>, 'filter'> {
-  /** Subscribe at filter nodes, so that new messages appear at once. With `false`, the feed only polls. @default true */
+  /**
+   * Whether to subscribe using the filter protocol, so that new messages appear immediately. If
+   * false, the feed only polls.
+   *
+   * @default true
+   */
   readonly filter?: boolean | undefined
 }
 
-/** What {@link useFeed} returns. Its functions do nothing until there is a light node, and are replaced then. */
+/**
+ * The result of {@link useFeed}. Its functions do nothing until a light node is available, at which
+ * point they are replaced with new ones.
+ */
 export interface UseFeedResult<T>
   extends TwoWayFeedState<T>,
     Pick<TwoWayFeed<T>, 'loadOlder' | 'loadNewer'> {
-  /** The status of the light node. It is `connecting` until there is one, and `closed` if its promise was rejected. */
+  /**
+   * The status of the light node. It is `connecting` until a light node is available, and `closed`
+   * if the promise passed as `node` rejects.
+   */
   readonly connection: NodeStatus
 }
 

@@ -1,5 +1,5 @@
 /**
- * `waku-light/react`: a feed or a channel as the state of a component.
+ * `waku-light/react`: React hooks that expose a feed or a channel as component state.
  *
  * @module react
  */

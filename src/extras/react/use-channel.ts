@@ -4,15 +4,18 @@ import type { ChannelState } from './channel-source.ts'
 import { useSource } from './use-source.ts'
 
 /**
- * Opens a channel while the component is mounted, and renders the component whenever the channel changes. On a server it opens nothing,
- * and returns the messages of `initialPage`.
+ * Keeps a channel open while the component is mounted, and re-renders the component whenever the
+ * channel changes. During server rendering, the hook doesn't open a channel, and returns the
+ * messages from `initialPage`.
  *
- * You can write the options inline. The hook opens another channel when the topic, the storage, a key or any other plain value changes.
- * Functions, such as `connect`, are those of the render in which that happened. If a codec of your own has keys, give it a `keyId` that
- * changes with them. If it wraps `encrypted`, pass that codec's `keyId` on.
+ * You can pass the options inline. The hook opens a new channel when the topic, the storage, a key
+ * or any other plain value changes. Functions such as `connect` are captured from the render in
+ * which that change happened. If your custom codec uses keys, give it a `keyId` that changes
+ * whenever they do. If it wraps `encrypted`, forward that codec's `keyId`.
  *
- * @param contentTopic - undefined opens nothing
- * @param options - those of {@link openChannel}; undefined opens nothing, for example while a key is being loaded
+ * @param contentTopic - the channel's content topic. If undefined, no channel is opened.
+ * @param options - the same options as for {@link openChannel}. If undefined, no channel is opened,
+ * which is useful while a key is still loading.
  *
  * @example
  * ```ts

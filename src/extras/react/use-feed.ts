@@ -10,20 +10,27 @@ import { useNode } from './use-node.ts'
 const MAX_MISSES = 3
 
 /**
- * Lists the newest messages, adds new ones as they arrive, and loads older ones on request, as {@link createFeed} does. It never throws:
- * an invalid argument or a rejected promise becomes `error`, with the status `failed`.
+ * Lists the newest messages, adds new ones as they arrive, and loads older ones on request, like
+ * {@link createFeed}. The hook never throws: an invalid argument or a rejected promise is reported
+ * in `error`, with the status `failed`.
  *
- * You can write the criteria and the options inline. The hook opens another feed when one of their values or the codec's `keyId` changes,
- * so keep a time such as `new Date()` in state.
+ * You can pass the criteria and options inline. The hook opens a new feed whenever one of their
+ * values or the codec's `keyId` changes, so keep values such as `new Date()` in state.
  *
- * Components share a feed if they have the same light node and values, and started with the same codec and strategy objects. A feed
- * that no component uses is kept for five minutes, so its pages are still there when the user comes back.
+ * Components share a feed if they pass the same light node and the same values, and initially
+ * passed the same codec and strategy objects. An unused feed is cached for five minutes, so its
+ * pages are still there when the user comes back.
  *
- * @param node - a light node or a promise of one. Without one, as on a server, the hook shows `initialPage`
+ * @param node - a light node, or a promise that resolves to one. Without a light node, for example
+ * on a server, the hook returns the messages from `initialPage`.
  *
  * @example
  * ```ts
- * const { messages, hasOlder, loadOlder } = useFeed(node, { contentTopics }, { codec: json<Chat>() })
+ * const { messages, hasOlder, loadOlder } = useFeed(
+ *   node,
+ *   { contentTopics },
+ *   { codec: json<Chat>() }
+ * )
  * ```
  */
 export function useFeed<T>(

@@ -1,5 +1,5 @@
 /**
- * `waku-light/sqlite`: the storage of channels in a file, for bots and scripts in Node.
+ * `waku-light/sqlite`: file-based channel storage for bots and scripts in Node.js.
  *
  * @module sqlite
  */

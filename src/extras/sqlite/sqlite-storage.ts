@@ -9,19 +9,23 @@ import { createSqliteArchive } from './sqlite-archive.ts'
 import { createSqliteOutbox } from './sqlite-outbox.ts'
 import { visitFile } from './visit.ts'
 
-/** The storage of channels in an SQLite file, as {@link sqliteStorage} returns it. */
+/** A channel storage backed by an SQLite file, as returned by {@link sqliteStorage}. */
 export interface SqliteStorage extends ChannelStorage {
   /**
-   * Copies the storage into one consistent file, readable only by its owner, whether channels of this process use it or not. The copy
-   * replaces an older file in one step, so a failure or a crash leaves that one whole. The process does nothing else while it copies.
+   * Backs up the storage by writing a consistent copy to a single file that is readable only by its
+   * owner. You can call this method whether or not channels in this process are using the storage.
    *
-   * @param target - a path or a `file:` URL; its folder must exist
-   * @throws an {@link InvalidArgumentError} if that is not the name of a file, or is the file of
-   * this storage
+   * An existing target file is replaced atomically, so a failure or crash leaves it intact. Copying
+   * blocks the event loop.
+   *
+   * @param target - a path or a `file:` URL. The folder must already exist.
+   * @throws an {@link InvalidArgumentError} if `target` is not a valid path or file URL, or is the
+   * storage's own file
    * @throws a {@link StorageError} with the reason `blocked` if the target is in use, or another
-   * process uses this storage, and `failed` if the storage has no file yet or the target cannot be
-   * written
-   * @throws a {@link StorageFullError} if there is no room for the copy
+   * process is using this storage
+   * @throws a {@link StorageError} with the reason `failed` if the storage has no file yet, or the
+   * target cannot be written
+   * @throws a {@link StorageFullError} if there is not enough disk space for the copy
    *
    * @example
    * ```ts
@@ -32,19 +36,26 @@ export interface SqliteStorage extends ChannelStorage {
 }
 
 /**
- * Keeps the messages of channels in an SQLite file, with those that wait to be sent and the positions of consumers. The channels of
- * one process can share a file. In a second process, `openChannel` rejects with a {@link StorageError} whose reason is `blocked`.
- * Needs Node 22.13, Bun 1.4 or Deno. Some versions of Node warn that their SQLite is experimental.
+ * Creates a channel storage that persists messages, including unsent ones, and consumer positions
+ * in an SQLite file. Requires Node.js 22.13, Bun 1.4 or Deno. Some versions of Node.js warn that
+ * their SQLite support is experimental.
  *
- * Do not read or copy the file from the process that uses it, because the system then drops SQLite's lock. On Linux, a second lock still
- * keeps other bots out, but not other containers, earlier releases or tools such as `sqlite3`. If one of those gets in, the next write
- * closes the channels with a {@link StorageError} whose reason is `lost`.
+ * Channels in the same process can share a file. In a second process, `openChannel` rejects with a
+ * {@link StorageError} whose reason is `blocked`.
  *
- * Deleted messages are overwritten, in the file and in its log. The first deletion in a file of an earlier release rewrites that file,
- * if there is room for a copy.
+ * Don't read or copy the file from the process that is using it, because the operating system then
+ * releases SQLite's lock. On Linux, a second lock still keeps other bots out, but not other
+ * containers, earlier releases of this library or tools such as `sqlite3`. If one of these gains
+ * access to the file, the next write closes the channels with a {@link StorageError} whose reason
+ * is `lost`.
  *
- * @param file - a path or a `file:` URL. The file is created, readable only by its owner; its folder must exist
- * @throws an {@link InvalidArgumentError} if that is not the name of a file
+ * Deleted messages are overwritten in both the file and its write-ahead log. If the file was
+ * created by an earlier release, the first deletion rewrites it, provided there is enough disk
+ * space for a copy.
+ *
+ * @param file - a path or a `file:` URL. The folder must already exist. The file is created if
+ * necessary, and is readable only by its owner.
+ * @throws an {@link InvalidArgumentError} if `file` is not a valid path or file URL
  *
  * @example
  * ```ts

@@ -59,9 +59,10 @@ import { isSameStatus, toStatus, toUnloaded } from './status.ts'
 const SAVING_MS = 3_000
 
 /**
- * Opens a channel. Resolves when the messages in this browser are loaded, without waiting for the network.
+ * Opens a channel. Resolves once the locally saved messages are loaded, without waiting for the
+ * network.
  *
- * @throws an {@link InvalidArgumentError} for wrong options
+ * @throws an {@link InvalidArgumentError} if an option is invalid
  * @throws a {@link StorageError} if the database cannot be opened
  * @throws an {@link UnsupportedError} if the browser is too old
  *

@@ -5,11 +5,12 @@ import { createDeletedError, tabSessions } from '../session/session.ts'
 import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
 
 /**
- * Logs out: closes the channels of a storage in all tabs, and deletes its messages, unsent ones too, and the key pair `{name}/keys`.
+ * Deletes a storage, typically to log the user out. Closes the storage's channels in all tabs, then
+ * deletes its messages, including unsent ones, and the key pair named `{name}/keys`.
  *
- * @param name - the `storage` of {@link openChannel}
+ * @param name - the `storage` name that you passed to {@link openChannel}
  * @throws a {@link StorageError} with the reason `blocked` if a frozen tab keeps a database open.
- * The browser deletes it when that tab wakes up or is closed
+ * The browser deletes the database once that tab resumes or is closed.
  *
  * @example
  * ```ts

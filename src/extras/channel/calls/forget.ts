@@ -23,13 +23,17 @@ interface Target {
 }
 
 /**
- * Deletes all that a storage has of a content topic: messages, unsent ones too, what was read or removed, and consumers. Its channels
- * close in all tabs, with a {@link StorageError} as `status.error`. Opening it again is a first visit. Nodes and other readers keep
- * their copies. Works whether the channels are open or not, and also with a full quota.
+ * Deletes all of a content topic's data from a storage: its messages (including unsent ones), its
+ * consumers, and the record of which messages were read or removed. Service nodes and other readers
+ * keep their copies.
  *
- * @param storage - the `storage` of {@link openChannel}
- * @throws a {@link StorageError}; with the reason `blocked` if a frozen tab or another process
- * holds the topic. Call it again later
+ * The topic's channels close in all tabs, and their `status.error` is set to a
+ * {@link StorageError}. Opening the topic again counts as a first visit. You can call this function
+ * whether or not the channels are open, and even if the storage quota is exhausted.
+ *
+ * @param storage - the `storage` that you passed to {@link openChannel}
+ * @throws a {@link StorageError} if the storage fails. The reason is `blocked` if a frozen tab or
+ * another process is still using the topic, in which case you should try again later.
  *
  * @example
  * ```ts
@@ -49,13 +53,16 @@ export async function forgetTopic(
 }
 
 /**
- * Deletes the position of a consumer, so that no messages are kept for it. Its running calls of {@link Channel.consume} reject with a
- * {@link StorageError}, in all tabs. The next call starts as a new consumer. Does nothing if there is no such consumer.
- * Works also with a full quota.
+ * Deletes a consumer's saved position, so that the storage stops keeping messages for that
+ * consumer. Does nothing if the consumer doesn't exist. Works even if the storage quota is
+ * exhausted.
  *
- * @param storage - the `storage` of {@link openChannel}
- * @throws a {@link StorageError}; with the reason `blocked` if a frozen tab or another process
- * holds the consumer. Call it again later
+ * The consumer's running {@link Channel.consume} calls reject with a {@link StorageError} in all
+ * tabs. The next call with the same name starts a new consumer.
+ *
+ * @param storage - the `storage` that you passed to {@link openChannel}
+ * @throws a {@link StorageError} if the storage fails. The reason is `blocked` if a frozen tab or
+ * another process is still running the consumer, in which case you should try again later.
  *
  * @example
  * ```ts

@@ -5,30 +5,35 @@ import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 import { isOnTopic, NEEDS, READ, type Topic, toKey, toNeedKey } from '../topics.ts'
 import { assertStorage, visitStorage } from './visit-storage.ts'
 
-/** What a storage has of a topic. */
+/** A summary of the data that a storage holds for one topic, as returned by {@link listTopics}. */
 export interface StoredTopic {
   readonly contentTopic: string
-  /** Set if the channel was opened with one. */
+  /** The pubsub topic, if the channel was opened with the `pubsubTopic` option. */
   readonly pubsubTopic?: string
-  /** How many messages are kept, undecodable ones too. */
+  /** The number of saved messages, including those that could not be decoded. */
   readonly messages: number
-  /** The size of their payloads. */
+  /** The total payload size of the saved messages, in bytes. */
   readonly bytes: number
-  /** How many own messages no node has accepted yet, including those that wait for a `retry`. */
+  /**
+   * The number of your own messages that no service node has accepted yet, including those that are
+   * waiting for you to call `retry`.
+   */
   readonly unsent: number
-  /** The names of its consumers, running or not. */
+  /** The names of the topic's consumers, whether or not they are running. */
   readonly consumers: readonly string[]
 }
 
 /**
- * Lists the topics of a storage, sorted by name, whether their channels are open or not.
+ * Lists the topics in a storage, sorted by name, whether or not their channels are open.
  *
- * @param storage - the `storage` of {@link openChannel}
- * @throws a {@link StorageError} if it cannot be read
+ * @param storage - the `storage` that you passed to {@link openChannel}
+ * @throws a {@link StorageError} if the storage cannot be read
  *
  * @example
  * ```ts
- * for (const { contentTopic, messages } of await listTopics('team-chat')) show(`${contentTopic}: ${messages}`)
+ * for (const { contentTopic, messages } of await listTopics('team-chat')) {
+ *   show(`${contentTopic}: ${messages}`)
+ * }
  * ```
  */
 export async function listTopics(storage: string | ChannelStorage): Promise<StoredTopic[]> {

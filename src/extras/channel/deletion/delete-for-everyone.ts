@@ -13,29 +13,42 @@ import { catchUp } from './catch-up.ts'
 import type { Change, Parts, Rules } from './parts.ts'
 import { Reviewer } from './reviewer.ts'
 
-/** Options of {@link deleteForEveryone}. The functions are only asked about related messages. */
+/**
+ * Options for {@link deleteForEveryone}. The callbacks are only called for related messages,
+ * meaning those for which the channel's `about` option returns a target id.
+ */
 export interface DeletionOptions<T> {
-  /** Whether the data deletes its target. */
+  /** Returns whether `data` represents a deletion of the target message. */
   readonly isDeletion: (data: T) => boolean
-  /** Whether the data edits its target. Deleting a message also erases its edits. @default there are no edits */
+  /**
+   * Returns whether `data` represents an edit of the target message. Deleting a message also erases
+   * its edits. By default, no message is treated as an edit.
+   */
   readonly isEdit?: ((data: T) => boolean) | undefined
-  /** The `data` of a deleted message. */
+  /** The value that replaces the `data` of a deleted message. */
   readonly placeholder: NoInfer<T>
 }
 
 /**
- * Lets authors delete their messages for every reader that uses this option. The payloads of the message and its edits are erased from
- * the storage, and the list keeps a placeholder with `isDeleted`. A deleted reaction or edit just leaves `related`. Nodes and other
+ * Lets authors delete their messages for everyone. Pass the result as a channel's `deletion`
+ * option. Deletions only take effect for readers that use this option: service nodes and other
  * programs keep their copies.
  *
- * Edits and deletions only count if they have the `signer` of their target. Others are left out of `related`, so unsigned messages can
- * be neither edited nor deleted. Consumers and `for await` still get them, and have to compare the signers themselves. They do not get a message that is erased before its turn.
+ * The payloads of a deleted message and its edits are erased from the storage, and `messages` keeps
+ * a placeholder with `isDeleted` set. A deleted reaction or edit is simply removed from `related`.
  *
- * Your own deletion shows at once, with its status in the placeholder's `related`. The text is erased when the deletion comes back from a
- * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time.
- * If the message or its edits have not been sent yet, they are held back, and leave only if you cancel the deletion.
+ * An edit or deletion only applies if it has the same `signer` as its target. Otherwise it is left
+ * out of `related`, so unsigned messages cannot be edited or deleted. Consumers and `for await`
+ * loops still receive such edits and deletions, and must compare the signers themselves. They don't
+ * receive a message that is erased before they reach it.
  *
- * @throws an {@link InvalidArgumentError} for wrong options
+ * Your own deletion is shown immediately, and you can track its status in the placeholder's
+ * `related`. The content is erased once the channel receives the deletion back from a service node.
+ * Until then, the message reappears if the deletion fails or {@link Channel.cancel} stops it in
+ * time. If the message or its edits have not been sent yet, they are held back, and are only sent
+ * if you cancel the deletion.
+ *
+ * @throws an {@link InvalidArgumentError} if an option is invalid
  *
  * @example
  * ```ts

@@ -23,11 +23,14 @@ const PROBE = 'waku-light/channel/probe'
 const PROBE_BYTES = 65_536
 const RETRY_MS = 2_000
 
-/** A place for the data of channels other than IndexedDB, as `sqliteStorage` returns it. */
+/**
+ * A storage backend that channels can use instead of IndexedDB, such as the one returned by
+ * `sqliteStorage`.
+ */
 export interface ChannelStorage {
-  /** Channels whose storages have the same name share one. */
+  /** Identifies the storage. Channels whose storages have the same name share a single storage. */
   readonly name: string
-  /** Called by `openChannel`. */
+  /** Opens the storage. Called by `openChannel`. */
   open(
     init: ChannelArchiveInit
   ): Promise<{ readonly archive: ChannelArchive; readonly outbox: OutboxStorage }>

@@ -6,70 +6,92 @@ import type { Identity } from '../../../base/message/identity.ts'
 import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
 
 /**
- * The delivery status of an own message. One from another device is `published` or `stored`.
+ * The delivery status of one of your own messages. A message that you sent from another device is
+ * always `published` or `stored`.
  *
- * - `sending`: stored here. It is sent as soon as there is a connection, and again until a node accepts it.
- * - `published`: a service node has accepted it and passed it on.
- * - `stored`: a store node has it, so that everybody can read it later.
- * - `unknown`: it may have been sent, but no store node has confirmed it.
- * - `failed`: it was not sent.
+ * - `sending`: the message is saved locally. It is sent as soon as there is a connection, and
+ *   retried until a service node accepts it.
+ * - `published`: a service node has accepted and relayed the message.
+ * - `stored`: a store node has the message, so everyone can read it later.
+ * - `unknown`: the message may have been sent, but no store node has confirmed it.
+ * - `failed`: the message was not sent.
  */
 export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'failed'
 
-/** A message of a channel. Immutable: each change creates a new object. */
+/** A message in a channel. This object is immutable: each change creates a new one. */
 export interface ChannelMessage<T> {
-  /** Identifies the message, also in other browsers. */
+  /** The id of the message, which is the same in every browser. */
   readonly id: string
   readonly data: T
-  /** When the message was sent, by its author's clock; if it is encrypted, when it was written. If that clock is wrong, when it arrived. */
+  /**
+   * When the message was sent, according to its author's clock. For an encrypted message, this is
+   * when it was written. If the author's clock is wrong, the arrival time is used instead.
+   */
   readonly sentAt: Date
   /** True if the message was written in this browser, or signed by the channel's `ownSigner`. */
   readonly isOwn: boolean
-  /** True if the message was inserted above messages that the user may have read already. Never set for your own messages. */
+  /**
+   * True if the message was inserted above messages that the user may already have read. Never set
+   * for your own messages.
+   */
   readonly isLate?: boolean | undefined
   /**
-   * Public key of the author, if the codec checks signatures.
+   * The author's public key, if the codec verifies signatures.
    *
-   * Your own codec's `decode` can return a `signer` of any length. The channel compares all bytes
-   * of two signers, and treats an empty one as no signature. The compressed and the uncompressed
-   * form of a secp256k1 or P-256 key count as the same signer. With any other signature scheme,
-   * always return a key in the same form.
+   * A custom codec's `decode` can return a `signer` of any length. The channel compares signers
+   * byte for byte, and treats a message with an empty signer as unsigned. The compressed and
+   * uncompressed forms of a secp256k1 or P-256 key count as the same signer. With any other
+   * signature scheme, always return keys in the same form.
    */
   readonly signer?: Uint8Array | undefined
-  /** Only set for your own messages. */
+  /** The delivery status of the message. Only set for your own messages. */
   readonly status?: MessageStatus | undefined
   /**
-   * What went wrong. It depends on the status:
+   * Describes a delivery problem. The meaning depends on `status`:
    *
    * - `unknown` or `failed`: why the message has this status.
-   * - `published`: why no store node has kept it, for example because the upload was too slow.
-   * - `stored`: the node was not connected to other nodes, so their users may not get the message.
-   * - `sending`: what holds it up, such as the answer of a node, a missing connection or proof, or an earlier message.
+   * - `published`: why no store node has stored the message, for example because the upload was too
+   *   slow.
+   * - `stored`: the service node was not connected to other nodes, so their users may not receive
+   *   the message.
+   * - `sending`: what is delaying the message, such as a service node's response, a missing
+   *   connection or proof, or an earlier message.
    */
   readonly reason?: string | undefined
-  /** Set while the message waits because the quota of rate limit proofs is used up. */
+  /**
+   * The time at which sending will resume. Only set while the message is waiting because the quota
+   * of rate limit proofs is exhausted.
+   */
   readonly waitingUntil?: Date | undefined
   /**
-   * The messages about this one, such as reactions and edits, oldest first. Set in `messages` and by `get`, if the channel has the
-   * option `about`. Like the list itself, they are complete from `status.completeSince` on, except in `status.gaps`. Your own are
-   * here whatever their `status`, so leave out an edit that has `failed`.
+   * The messages that target this one, such as reactions and edits, oldest first. Requires the
+   * channel's `about` option, and is only set on messages that come from `messages` or `get`.
+   *
+   * Like `messages`, this array is complete from `status.completeSince` onwards, except within
+   * `status.gaps`. Your own related messages are included regardless of their `status`, so ignore
+   * edits whose status is `failed`.
    */
   readonly related?: readonly ChannelMessage<T>[] | undefined
   /**
-   * True if `related` may be incomplete. The channel may have dropped related messages because
-   * there were too many, or the message comes from `get` and is not in `messages`.
+   * True if `related` may be incomplete. The flag is set in these cases:
    *
-   * It is also set for a message that was sent more than a second after it was written, until the
-   * time in between is loaded. That may be a replay of a deleted message, or a genuine message that
-   * had to wait. Messages that do not carry the time when they were written, such as encrypted ones
-   * from other Waku libraries, are not flagged for this reason. The posts of an `initialPage` have
-   * the flag if there is a newer page. Messages from a consumer or from `for await` never have it.
+   * - The channel may have dropped related messages because there were too many.
+   * - The message was returned by `get` and is not in `messages`.
+   * - The message was sent more than a second after it was written, and the history between those
+   *   two times has not been loaded yet. It could be a replay of a deleted message, or a genuine
+   *   message that was delayed. This case doesn't apply to messages that don't record when they
+   *   were written, such as encrypted messages from other Waku libraries.
+   * - The message is a post from `initialPage`, and there is a newer page.
    *
-   * Even without the flag, related messages are missing if they lie in `status.gaps` or before
+   * Messages delivered to a consumer or a `for await` loop never have the flag. Even without the
+   * flag, `related` can be missing messages that fall within `status.gaps` or before
    * `status.completeSince`.
    */
   readonly mayLackRelated?: boolean | undefined
-  /** True if the author has deleted the message; see {@link deleteForEveryone}. `data` is then your `placeholder`. */
+  /**
+   * True if the author has deleted the message, in which case `data` is the `placeholder` that you
+   * passed to {@link deleteForEveryone}.
+   */
   readonly isDeleted?: boolean | undefined
 }
 

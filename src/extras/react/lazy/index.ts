@@ -1,5 +1,6 @@
 /**
- * `waku-light/react/lazy`: the hook of `waku-light/react`, which here downloads the code of a channel after the first render.
+ * `waku-light/react/lazy`: a version of the `useChannel` hook from `waku-light/react` that
+ * lazy-loads the channel code after the first render.
  *
  * @module react/lazy
  */

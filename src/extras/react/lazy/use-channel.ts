@@ -6,14 +6,15 @@ import { useSource } from '../use-source.ts'
 let calls: ChannelCalls | undefined
 
 /**
- * Works like `useChannel` of `waku-light/react`, but keeps the channel out of your app's first scripts. It shows `initialPage`
- * meanwhile. Your bundler has to support `import()`.
+ * Works like `useChannel` from `waku-light/react`, but keeps the channel code out of your app's
+ * initial bundle. While that code is loading, the hook returns the messages from `initialPage`.
+ * Your bundler must support dynamic `import()`.
  *
- * If the download fails, `error` is a {@link ConnectionError}, and the hook tries again. Firefox remembers a failed `import()`, so there it
- * can take a reload.
+ * If the download fails, `error` is a {@link ConnectionError} and the hook retries. Firefox caches
+ * a failed `import()`, so Firefox users may have to reload the page.
  *
- * @param contentTopic - undefined opens nothing
- * @param options - those of {@link openChannel}; undefined opens nothing
+ * @param contentTopic - the channel's content topic. If undefined, no channel is opened.
+ * @param options - the same options as for {@link openChannel}. If undefined, no channel is opened.
  *
  * @example
  * ```ts
