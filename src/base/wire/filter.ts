@@ -10,19 +10,22 @@ import {
 import { DEFAULT_MAX_COUNT, readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** Protocol id of filter requests. The client opens the stream. */
+/** The protocol id for filter requests. The client opens the stream. */
 export const FILTER_SUBSCRIBE_PROTOCOL = '/vac/waku/filter-subscribe/2.0.0-beta1'
 
-/** Protocol id of filter pushes. The service node opens the stream and writes one frame for each message. */
+/**
+ * The protocol id for filter pushes. The service node opens the stream and writes one frame per
+ * message.
+ */
 export const FILTER_PUSH_PROTOCOL = '/vac/waku/filter-push/2.0.0-beta1'
 
-/** Limits of the reference node. */
+/** The filter limits of the reference node (logos-delivery). */
 export const FILTER_LIMITS = {
-  /** Content topics in one request. */
+  /** The maximum number of content topics per request. */
   contentTopics: 100,
-  /** Pairs of pubsub topic and content topic that one client may hold. */
+  /** The maximum number of (pubsub topic, content topic) pairs that a client can subscribe to. */
   criteria: 1000,
-  /** A subscription ends this long after the client's last request. */
+  /** The lifetime of a subscription, measured from the client's last request. */
   subscriptionMs: 300_000
 } as const
 
@@ -37,21 +40,25 @@ const REQUEST_TYPES: readonly FilterRequestType[] = [
   'unsubscribe-all'
 ]
 
-/** A request of a filter client. */
+/** A request from a filter client to a service node. */
 export interface FilterSubscribeRequest {
   readonly requestId: string
   readonly type: FilterRequestType
-  /** For `subscribe` and `unsubscribe`. */
+  /** The pubsub topic of a `subscribe` or `unsubscribe` request. */
   readonly pubsubTopic?: string
-  /** For `subscribe` and `unsubscribe`; empty otherwise. */
+  /**
+   * The content topics of a `subscribe` or `unsubscribe` request. Empty for other request types.
+   */
   readonly contentTopics: readonly string[]
 }
 
-/** The answer of the service node. */
+/** A service node's response to a filter request. */
 export interface FilterSubscribeResponse {
-  /** The id of the request; a placeholder (`N/A`) if the node did not read the request. */
+  /**
+   * The id of the request, or a placeholder (`N/A`) if the service node did not read the request.
+   */
   readonly requestId: string
-  /** 200 for success; 0 if the node sent none. */
+  /** The status code: 200 on success, or 0 if the service node did not send a code. */
   readonly statusCode: number
   readonly statusDesc?: string
 }
@@ -63,7 +70,10 @@ export interface MessagePush {
   readonly pubsubTopic?: string
 }
 
-/** Encodes a request. Request id and type are always written: reference nodes before 0.40 require the id. */
+/**
+ * Encodes a filter request. The request id and type are always written, because logos-delivery
+ * before v0.40 requires the id.
+ */
 export function encodeFilterSubscribeRequest(
   request: FilterSubscribeRequest
 ): Uint8Array<ArrayBuffer> {
@@ -79,11 +89,12 @@ export function encodeFilterSubscribeRequest(
 }
 
 /**
- * Decodes a request. An absent request id is an empty one, and an absent type is a ping.
+ * Decodes a filter request. A missing request id is decoded as an empty string, and a missing type
+ * as `'ping'`.
  *
- * @param maxCount - maximum number of content topics
- * @throws an {@link InvalidMessageError} if it does not decode, or its type is unknown
- * @throws a {@link LimitExceededError} for more content topics than `maxCount`
+ * @param maxCount - the maximum number of content topics
+ * @throws an {@link InvalidMessageError} if the request is malformed or has an unknown type
+ * @throws a {@link LimitExceededError} if there are more than `maxCount` content topics
  */
 export function decodeFilterSubscribeRequest(
   bytes: Uint8Array,
@@ -101,7 +112,7 @@ export function decodeFilterSubscribeRequest(
   return { requestId, type, ...rest }
 }
 
-/** Encodes a response. */
+/** Encodes a filter response. */
 export function encodeFilterSubscribeResponse(
   response: FilterSubscribeResponse
 ): Uint8Array<ArrayBuffer> {
@@ -112,9 +123,9 @@ export function encodeFilterSubscribeResponse(
 }
 
 /**
- * Decodes a response.
+ * Decodes a filter response.
  *
- * @throws an {@link InvalidMessageError} if it does not decode
+ * @throws an {@link InvalidMessageError} if the response is malformed
  */
 export function decodeFilterSubscribeResponse(bytes: Uint8Array): FilterSubscribeResponse {
   const {
@@ -125,7 +136,7 @@ export function decodeFilterSubscribeResponse(bytes: Uint8Array): FilterSubscrib
   return { requestId, statusCode, ...rest }
 }
 
-/** Encodes a push. */
+/** Encodes a filter push. */
 export function encodeMessagePush({ message, pubsubTopic }: MessagePush): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedMessagePush>(
     { wakuMessage: message, pubsubTopic: pubsubTopic || undefined },
@@ -134,9 +145,9 @@ export function encodeMessagePush({ message, pubsubTopic }: MessagePush): Uint8A
 }
 
 /**
- * Decodes a push. The message is a view of the input.
+ * Decodes a filter push. The returned `message` is a view of `bytes`, not a copy.
  *
- * @throws an {@link InvalidMessageError} if it does not decode or holds no message
+ * @throws an {@link InvalidMessageError} if the push is malformed or contains no message
  */
 export function decodeMessagePush(bytes: Uint8Array): MessagePush {
   const { wakuMessage: message, ...rest } = readFields<EncodedMessagePush>(bytes, MessagePushFields)

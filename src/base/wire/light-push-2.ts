@@ -3,26 +3,26 @@ import { type PushRpc as EncodedPushRpc, PushRpcFields } from './generated/light
 import { readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** Protocol id of the older version of light push. */
+/** The protocol id of the legacy version of light push (version 2). */
 export const LIGHT_PUSH_2_PROTOCOL = '/vac/waku/lightpush/2.0.0-beta1'
 
-/** A push of one message. */
+/** A legacy light push request, which asks a service node to publish a message. */
 export interface LegacyPushRequest {
   readonly requestId: string
   readonly pubsubTopic: string
-  /** The encoded message, see {@link encodeWakuMessage}. */
+  /** The encoded message. See {@link encodeWakuMessage}. */
   readonly message: Uint8Array<ArrayBuffer>
 }
 
-/** The response to a push. */
+/** The response to a legacy light push request. */
 export interface LegacyPushResponse {
-  /** The id of the request; for some errors a placeholder, or empty. */
+  /** The id of the request. Some error responses have a placeholder or an empty string instead. */
   readonly requestId: string
   readonly isSuccess: boolean
   readonly info?: string
 }
 
-/** Encodes a request. */
+/** Encodes a legacy light push request. */
 export function encodeLegacyPushRequest({
   requestId,
   pubsubTopic,
@@ -35,9 +35,9 @@ export function encodeLegacyPushRequest({
 }
 
 /**
- * Decodes a request.
+ * Decodes a legacy light push request.
  *
- * @throws an {@link InvalidMessageError} if it does not decode or a field is missing
+ * @throws an {@link InvalidMessageError} if the request is malformed or a field is missing
  */
 export function decodeLegacyPushRequest(bytes: Uint8Array): LegacyPushRequest {
   const { requestId, request } = readFields<EncodedPushRpc>(bytes, PushRpcFields)
@@ -55,7 +55,7 @@ export function decodeLegacyPushRequest(bytes: Uint8Array): LegacyPushRequest {
   return { requestId, pubsubTopic, message }
 }
 
-/** Encodes a response. */
+/** Encodes a legacy light push response. */
 export function encodeLegacyPushResponse({
   requestId,
   isSuccess,
@@ -68,9 +68,9 @@ export function encodeLegacyPushResponse({
 }
 
 /**
- * Decodes a response.
+ * Decodes a legacy light push response.
  *
- * @throws an {@link InvalidMessageError} if it does not decode or is not a response
+ * @throws an {@link InvalidMessageError} if the bytes are malformed or do not contain a response
  */
 export function decodeLegacyPushResponse(bytes: Uint8Array): LegacyPushResponse {
   const { requestId = '', response } = readFields<EncodedPushRpc>(bytes, PushRpcFields)

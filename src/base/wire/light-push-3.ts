@@ -8,30 +8,32 @@ import {
 import { readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** Protocol id of the current version of light push. */
+/** The protocol id of the current version of light push. */
 export const LIGHT_PUSH_3_PROTOCOL = '/vac/waku/lightpush/3.0.0'
 
-/** A push of one message. */
+/** A light push request, which asks a service node to publish a message. */
 export interface LightPushRequest {
   readonly requestId: string
-  /** @default derived from the content topic by the service node */
+  /**
+   * The pubsub topic to publish on. By default, the service node derives it from the content topic.
+   */
   readonly pubsubTopic?: string
-  /** The encoded message, see {@link encodeWakuMessage}. */
+  /** The encoded message. See {@link encodeWakuMessage}. */
   readonly message: Uint8Array<ArrayBuffer>
 }
 
-/** The response to a push. */
+/** The response to a light push request. */
 export interface LightPushResponse {
-  /** The id of the request; for some errors a placeholder (`N/A`). */
+  /** The id of the request. Some error responses have a placeholder (`N/A`) instead. */
   readonly requestId: string
-  /** 200 for success; 0 if the node sent none. */
+  /** The status code: 200 on success, or 0 if the service node did not send a code. */
   readonly statusCode: number
   readonly statusDesc?: string
-  /** How many relay peers the node sent the message to. */
+  /** The number of relay peers that the service node sent the message to. */
   readonly relayPeerCount?: number
 }
 
-/** Encodes a request. */
+/** Encodes a light push request. */
 export function encodeLightPushRequest(request: LightPushRequest): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedLightPushRequest>(
     { ...request, pubsubTopic: request.pubsubTopic || undefined },
@@ -40,9 +42,10 @@ export function encodeLightPushRequest(request: LightPushRequest): Uint8Array<Ar
 }
 
 /**
- * Decodes a request.
+ * Decodes a light push request.
  *
- * @throws an {@link InvalidMessageError} if it does not decode, or has no request id or message
+ * @throws an {@link InvalidMessageError} if the request is malformed, or if its request id or
+ * message is missing
  */
 export function decodeLightPushRequest(bytes: Uint8Array): LightPushRequest {
   const { requestId, pubsubTopic, message } = readFields<EncodedLightPushRequest>(
@@ -57,7 +60,7 @@ export function decodeLightPushRequest(bytes: Uint8Array): LightPushRequest {
   return { requestId, message, ...(pubsubTopic === undefined ? undefined : { pubsubTopic }) }
 }
 
-/** Encodes a response. */
+/** Encodes a light push response. */
 export function encodeLightPushResponse(response: LightPushResponse): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedLightPushResponse>(
     {
@@ -69,9 +72,9 @@ export function encodeLightPushResponse(response: LightPushResponse): Uint8Array
 }
 
 /**
- * Decodes a response.
+ * Decodes a light push response.
  *
- * @throws an {@link InvalidMessageError} if it does not decode
+ * @throws an {@link InvalidMessageError} if the response is malformed
  */
 export function decodeLightPushResponse(bytes: Uint8Array): LightPushResponse {
   const {

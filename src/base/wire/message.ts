@@ -5,8 +5,10 @@ import { readFields, unlessEmpty } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
 /**
- * Encodes a message. Writes payload and content topic even if they are empty, because reference nodes before 0.40 require them.
- * Leaves out optional fields that have their default value.
+ * Encodes a Waku message.
+ *
+ * The payload and content topic are written even if they are empty, because logos-delivery before
+ * v0.40 requires them. Optional fields are omitted if they have their default value.
  *
  * @see 14/WAKU2-MESSAGE
  */
@@ -27,10 +29,13 @@ export function encodeWakuMessage(message: WakuMessage): Uint8Array<ArrayBuffer>
 }
 
 /**
- * Decodes a message. An absent payload or content topic is an empty one, and an empty optional field is an absent one. Copies the
- * bytes, so that a stored message does not keep its whole frame in memory.
+ * Decodes a Waku message.
  *
- * @throws an {@link InvalidMessageError} if it does not decode, or `meta` is longer than 64 bytes
+ * A missing payload or content topic is decoded as empty, and empty optional fields are omitted.
+ * The bytes are copied, so that holding on to the message does not keep its whole frame in memory.
+ *
+ * @throws an {@link InvalidMessageError} if the message is malformed or `meta` is longer than 64
+ * bytes
  */
 export function decodeWakuMessage(bytes: Uint8Array): WakuMessage {
   const {

@@ -8,38 +8,49 @@ import {
 import { DEFAULT_MAX_COUNT, readFields, unlessEmpty } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** Protocol id of the first version of store with pages. */
+/** The protocol id of store beta2, the first version of the store protocol with pagination. */
 export const STORE_BETA2_PROTOCOL = '/vac/waku/store/2.0.0-beta2'
 
-/** Paging info of queries and responses. */
+/** The pagination fields of a store beta2 query or response. */
 export interface PagingInfoBeta2 {
-  /** In a query, the maximum number of messages; 0 for all. In a response, the number of its messages. */
+  /**
+   * In a query, the maximum number of messages to return, or 0 for all messages. In a response, the
+   * number of messages returned.
+   */
   readonly pageSize: bigint
-  /** The encoded index after which the next page starts. */
+  /**
+   * The pagination cursor, which is an encoded {@link HistoryIndexBeta2}. The next page starts
+   * after this position.
+   */
   readonly cursor?: Uint8Array<ArrayBuffer>
   readonly forward: boolean
 }
 
-/** A query for one page. */
+/** A store beta2 query for one page of messages. */
 export interface HistoryQueryBeta2 extends PagingInfoBeta2 {
   readonly requestId: string
-  /** Content topics. */
+  /** The content topics to query. */
   readonly topics: readonly string[]
 }
 
-/** One page. */
+/** A store beta2 response, which contains one page of messages. */
 export interface HistoryResponseBeta2 {
   readonly requestId: string
-  /** The encoded messages, see {@link decodeWakuMessage}. */
+  /** The encoded messages. See {@link decodeWakuMessage}. */
   readonly messages: readonly Uint8Array<ArrayBuffer>[]
   readonly pagingInfo?: PagingInfoBeta2
 }
 
-/** A position in the order of (received time, digest). */
+/**
+ * A message's position in store beta2 history, which is sorted by received time and then by digest.
+ */
 export interface HistoryIndexBeta2 {
-  /** SHA-256 over content topic and payload, 32 bytes. */
+  /** The SHA-256 hash of the content topic and payload (32 bytes). */
   readonly digest: Uint8Array<ArrayBuffer>
-  /** Seconds since the Unix epoch. A 32-bit float, so only exact to 128 seconds. */
+  /**
+   * The time at which the store node received the message, in seconds since the Unix epoch. It is
+   * encoded as a 32-bit float, so its resolution is only 128 seconds.
+   */
   readonly receivedTime: number
 }
 
@@ -67,7 +78,7 @@ function fromPagingInfo({ pageSize, cursor, forward }: PagingInfoBeta2): Encoded
   return { pageSize: pageSize, cursor, direction: forward ? FORWARD : BACKWARD }
 }
 
-/** Encodes a query. */
+/** Encodes a store beta2 query. */
 export function encodeHistoryQueryBeta2(query: HistoryQueryBeta2): Uint8Array<ArrayBuffer> {
   const { requestId, topics } = query
   return writeFields<EncodedHistoryRpc>(
@@ -80,12 +91,13 @@ export function encodeHistoryQueryBeta2(query: HistoryQueryBeta2): Uint8Array<Ar
 }
 
 /**
- * Decodes a query. Without paging info, it asks for all messages, forward.
+ * Decodes a store beta2 query. A query without paging info is treated as a forward query for all
+ * messages.
  *
- * @param maxTopics - maximum number of topics
- * @throws an {@link InvalidMessageError} if it does not decode, has no request id or query, or a
- * negative page size
- * @throws a {@link LimitExceededError} for more topics than `maxTopics`
+ * @param maxTopics - the maximum number of topics
+ * @throws an {@link InvalidMessageError} if the bytes are malformed, the request id or query is
+ * missing, or the page size is negative
+ * @throws a {@link LimitExceededError} if there are more than `maxTopics` topics
  */
 export function decodeHistoryQueryBeta2(
   bytes: Uint8Array,
@@ -100,7 +112,7 @@ export function decodeHistoryQueryBeta2(
   return { requestId, topics: query.topics, ...toPagingInfo(query.pagingInfo ?? {}) }
 }
 
-/** Encodes a page. */
+/** Encodes a store beta2 response. */
 export function encodeHistoryResponseBeta2(
   response: HistoryResponseBeta2
 ): Uint8Array<ArrayBuffer> {
@@ -115,12 +127,12 @@ export function encodeHistoryResponseBeta2(
 }
 
 /**
- * Decodes a page, but not its messages.
+ * Decodes a store beta2 response. The messages in it are left encoded.
  *
- * @param maxMessages - maximum number of messages
- * @throws an {@link InvalidMessageError} if it does not decode, is not a response, or has a
- * negative page size
- * @throws a {@link LimitExceededError} for more messages than `maxMessages`
+ * @param maxMessages - the maximum number of messages
+ * @throws an {@link InvalidMessageError} if the bytes are malformed or do not contain a response,
+ * or if the page size is negative
+ * @throws a {@link LimitExceededError} if there are more than `maxMessages` messages
  */
 export function decodeHistoryResponseBeta2(
   bytes: Uint8Array,
@@ -141,16 +153,16 @@ export function decodeHistoryResponseBeta2(
   }
 }
 
-/** Encodes an index. */
+/** Encodes a store beta2 index for use as a pagination cursor. */
 export function encodeHistoryIndexBeta2(index: HistoryIndexBeta2): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedIndex>(index, IndexFields)
 }
 
 /**
- * Decodes an index.
+ * Decodes a store beta2 pagination cursor into an index.
  *
- * @throws an {@link InvalidMessageError} if it does not decode, has no digest, or its time is not
- * finite
+ * @throws an {@link InvalidMessageError} if the index is malformed, has no digest, or has a
+ * received time that is not finite
  */
 export function decodeHistoryIndexBeta2(bytes: Uint8Array): HistoryIndexBeta2 {
   const { digest, receivedTime = 0 } = readFields<EncodedIndex>(bytes, IndexFields)

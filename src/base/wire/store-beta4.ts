@@ -8,46 +8,53 @@ import {
 import { DEFAULT_MAX_COUNT, readFields, unlessEmpty } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** Protocol id of the version of store before store-query. */
+/**
+ * The protocol id of store beta4, the version of the store protocol that preceded store-query 3.
+ */
 export const STORE_BETA4_PROTOCOL = '/vac/waku/store/2.0.0-beta4'
 
-/** The values of `HistoryResponse.error` in the specification. */
+/** The values that the specification defines for `HistoryResponse.error`. */
 export const HISTORY_ERROR = { NONE: 0, INVALID_CURSOR: 1 } as const
 
-/** A query for one page. */
+/** A store beta4 query for one page of messages. */
 export interface HistoryQuery {
   readonly requestId: string
   readonly pubsubTopic?: string
   readonly contentTopics: readonly string[]
-  /** Nanoseconds, inclusive. */
+  /** The start of the time range (inclusive), in nanoseconds. */
   readonly startTime?: bigint
-  /** Nanoseconds, inclusive. */
+  /** The end of the time range (inclusive), in nanoseconds. */
   readonly endTime?: bigint
-  /** 0 for the default of the node. */
+  /** The number of messages per page, or 0 to use the store node's default. */
   readonly pageSize: bigint
-  /** The encoded index after which the page starts. */
+  /**
+   * The pagination cursor, which is an encoded {@link HistoryIndex}. The page starts after this
+   * position.
+   */
   readonly cursor?: Uint8Array<ArrayBuffer>
   readonly forward: boolean
 }
 
-/** One page. */
+/** A store beta4 response, which contains one page of messages. */
 export interface HistoryResponse {
   readonly requestId: string
-  /** The encoded messages, see {@link decodeWakuMessage}. */
+  /** The encoded messages. See {@link decodeWakuMessage}. */
   readonly messages: readonly Uint8Array<ArrayBuffer>[]
-  /** The encoded index of the next page. */
+  /** The cursor for the next page, which is an encoded {@link HistoryIndex}. */
   readonly cursor?: Uint8Array<ArrayBuffer>
-  /** 0 for success. May be a value that the specification does not list. */
+  /** The error code, or 0 on success. It may be a value that the specification does not define. */
   readonly error: number
 }
 
-/** A position in the order of (receiver time, digest). */
+/**
+ * A message's position in store beta4 history, which is sorted by receiver time and then by digest.
+ */
 export interface HistoryIndex {
-  /** SHA-256 over content topic and payload, 32 bytes. */
+  /** The SHA-256 hash of the content topic and payload (32 bytes). */
   readonly digest: Uint8Array<ArrayBuffer>
-  /** Nanoseconds. */
+  /** The receiver's timestamp for the message, in nanoseconds. */
   readonly receiverTime: bigint
-  /** Nanoseconds. */
+  /** The sender's timestamp for the message, in nanoseconds. */
   readonly senderTime: bigint
   readonly pubsubTopic: string
 }
@@ -55,7 +62,10 @@ export interface HistoryIndex {
 const BACKWARD = 0
 const FORWARD = 1
 
-/** Encodes a query. Always writes the direction, because nodes differ in its default. */
+/**
+ * Encodes a store beta4 query. The direction is always written, because store nodes disagree on its
+ * default.
+ */
 export function encodeHistoryQuery(query: HistoryQuery): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedHistoryRpc>(
     {
@@ -77,11 +87,12 @@ export function encodeHistoryQuery(query: HistoryQuery): Uint8Array<ArrayBuffer>
 }
 
 /**
- * Decodes a query.
+ * Decodes a store beta4 query.
  *
- * @param maxContentTopics - maximum number of content topics
- * @throws an {@link InvalidMessageError} if it does not decode, or has no request id or query
- * @throws a {@link LimitExceededError} for more content topics than `maxContentTopics`
+ * @param maxContentTopics - the maximum number of content topics
+ * @throws an {@link InvalidMessageError} if the bytes are malformed, or if the request id or query
+ * is missing
+ * @throws a {@link LimitExceededError} if there are more than `maxContentTopics` content topics
  */
 export function decodeHistoryQuery(
   bytes: Uint8Array,
@@ -110,7 +121,10 @@ export function decodeHistoryQuery(
   }
 }
 
-/** Encodes a page. Writes paging info only if there is a cursor, as the reference node does. */
+/**
+ * Encodes a store beta4 response. Like the reference node (logos-delivery), this function writes
+ * paging info only if there is a cursor.
+ */
 export function encodeHistoryResponse({
   requestId,
   messages,
@@ -131,13 +145,16 @@ export function encodeHistoryResponse({
 }
 
 /**
- * Decodes a page, but not its messages. An absent response is an empty page, and an empty cursor counts as absent: old nodes leave
- * out defaults.
+ * Decodes a store beta4 response. The messages in it are left encoded.
  *
- * @param maxMessages - maximum number of messages
- * @throws an {@link InvalidMessageError} if it does not decode, is a query, or is empty: that is
- * how the reference node answers a query that it could not decode
- * @throws a {@link LimitExceededError} for more messages than `maxMessages`
+ * Old store nodes omit fields that have their default value, so a missing `response` field is
+ * decoded as an empty page, and an empty cursor is treated as absent.
+ *
+ * @param maxMessages - the maximum number of messages
+ * @throws an {@link InvalidMessageError} if the bytes are malformed, contain a query instead of a
+ * response, or are empty. The reference node (logos-delivery) sends an empty response when it
+ * cannot decode a query.
+ * @throws a {@link LimitExceededError} if there are more than `maxMessages` messages
  */
 export function decodeHistoryResponse(
   bytes: Uint8Array,
@@ -162,15 +179,15 @@ export function decodeHistoryResponse(
   }
 }
 
-/** Encodes an index. */
+/** Encodes a store beta4 index for use as a pagination cursor. */
 export function encodeHistoryIndex(index: HistoryIndex): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedIndex>(index, IndexFields)
 }
 
 /**
- * Decodes an index.
+ * Decodes a store beta4 pagination cursor into an index.
  *
- * @throws an {@link InvalidMessageError} if it does not decode or has no digest
+ * @throws an {@link InvalidMessageError} if the index is malformed or has no digest
  */
 export function decodeHistoryIndex(bytes: Uint8Array): HistoryIndex {
   const {

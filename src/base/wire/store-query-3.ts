@@ -10,51 +10,61 @@ import {
 import { readFields, unlessEmpty } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** Protocol id of the current version of store. */
+/** The protocol id of store-query 3, the current version of the store protocol. */
 export const STORE_QUERY_3_PROTOCOL = '/vac/waku/store-query/3.0.0'
 
-/** A query for one page. */
+/** A store-query 3 request for one page of messages. */
 export interface StoreQueryRequest {
   readonly requestId: string
-  /** False to get only the hashes. */
+  /** Whether to return the full messages. If false, only their hashes are returned. */
   readonly includeData: boolean
   readonly pubsubTopic?: string
   readonly contentTopics: readonly string[]
-  /** Nanoseconds, inclusive. */
+  /** The start of the time range (inclusive), in nanoseconds. */
   readonly timeStart?: bigint
-  /** Nanoseconds; exclusive in the specification, inclusive at the reference node. */
+  /**
+   * The end of the time range, in nanoseconds. The specification defines it as exclusive, but the
+   * reference node (logos-delivery) treats it as inclusive.
+   */
   readonly timeEnd?: bigint
-  /** 32 bytes each. Cannot be combined with other criteria. */
+  /**
+   * The hashes of the messages to look up, 32 bytes each. Cannot be combined with other criteria.
+   */
   readonly messageHashes: readonly Uint8Array<ArrayBuffer>[]
-  /** The hash after which the page starts; 32 bytes. */
+  /** The pagination cursor, which is a 32-byte message hash. The page starts after that message. */
   readonly paginationCursor?: Uint8Array<ArrayBuffer>
   readonly paginationForward: boolean
   readonly paginationLimit?: bigint
 }
 
-/** One page. */
+/** A store-query 3 response, which contains one page of results. */
 export interface StoreQueryResponse {
-  /** The id of the request; for errors empty, or a placeholder (`N/A`). */
+  /**
+   * The id of the request. Error responses have an empty string or a placeholder (`N/A`) instead.
+   */
   readonly requestId: string
-  /** 200 for success; 0 if the node sent none. */
+  /** The status code: 200 on success, or 0 if the store node did not send a code. */
   readonly statusCode: number
   readonly statusDesc?: string
-  /** The encoded entries, see {@link decodeWakuMessageKeyValue}. */
+  /** The encoded entries. See {@link decodeWakuMessageKeyValue}. */
   readonly messages: readonly Uint8Array<ArrayBuffer>[]
-  /** The cursor of the next page, 32 bytes. Absent on the last page. */
+  /** The cursor for the next page (32 bytes). Absent on the last page. */
   readonly paginationCursor?: Uint8Array<ArrayBuffer>
 }
 
-/** One entry of a page. */
+/** An entry in a store-query 3 response. */
 export interface WakuMessageKeyValue {
-  /** 32 bytes. */
+  /** The message hash (32 bytes). */
   readonly messageHash: Uint8Array<ArrayBuffer>
   /** The encoded message; absent if only hashes were requested. */
   readonly message?: Uint8Array<ArrayBuffer>
   readonly pubsubTopic?: string
 }
 
-/** Encodes a query. Always writes the direction, because an absent one means backward. */
+/**
+ * Encodes a store-query 3 request. The direction is always written, because a missing direction
+ * means backward.
+ */
 export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedStoreQueryRequest>(
     {
@@ -66,11 +76,11 @@ export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<
 }
 
 /**
- * Decodes a query.
+ * Decodes a store-query 3 request.
  *
- * @param maxCount - maximum number of content topics, and of hashes
- * @throws an {@link InvalidMessageError} if it does not decode or has no request id
- * @throws a {@link LimitExceededError} for more content topics or hashes than `maxCount`
+ * @param maxCount - the maximum number of content topics, and also the maximum number of hashes
+ * @throws an {@link InvalidMessageError} if the request is malformed or has no request id
+ * @throws a {@link LimitExceededError} if there are more than `maxCount` content topics or hashes
  */
 export function decodeStoreQueryRequest(bytes: Uint8Array, maxCount: number): StoreQueryRequest {
   const {
@@ -85,7 +95,10 @@ export function decodeStoreQueryRequest(bytes: Uint8Array, maxCount: number): St
   return { requestId, includeData, paginationForward, ...rest }
 }
 
-/** Encodes a page. Always writes the description, because the reference client rejects a response without one. */
+/**
+ * Encodes a store-query 3 response. The status description is always written, because the reference
+ * client rejects responses that lack it.
+ */
 export function encodeStoreQueryResponse(response: StoreQueryResponse): Uint8Array<ArrayBuffer> {
   const { statusDesc = '' } = response
   return writeFields<EncodedStoreQueryResponse>(
@@ -95,11 +108,12 @@ export function encodeStoreQueryResponse(response: StoreQueryResponse): Uint8Arr
 }
 
 /**
- * Decodes a page, but not its entries. An empty cursor counts as absent.
+ * Decodes a store-query 3 response. The entries in it are left encoded, and an empty cursor is
+ * treated as absent.
  *
- * @param maxMessages - maximum number of entries
- * @throws an {@link InvalidMessageError} if it does not decode
- * @throws a {@link LimitExceededError} for more entries than `maxMessages`
+ * @param maxMessages - the maximum number of entries
+ * @throws an {@link InvalidMessageError} if the response is malformed
+ * @throws a {@link LimitExceededError} if there are more than `maxMessages` entries
  */
 export function decodeStoreQueryResponse(
   bytes: Uint8Array,
@@ -114,15 +128,15 @@ export function decodeStoreQueryResponse(
   return { requestId, statusCode, ...rest, paginationCursor: unlessEmpty(paginationCursor) }
 }
 
-/** Encodes one entry. */
+/** Encodes an entry of a store-query 3 response. */
 export function encodeWakuMessageKeyValue(entry: WakuMessageKeyValue): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedWakuMessageKeyValue>(entry, WakuMessageKeyValueFields)
 }
 
 /**
- * Decodes one entry.
+ * Decodes an entry of a store-query 3 response.
  *
- * @throws an {@link InvalidMessageError} if it does not decode, or its hash is not 32 bytes long
+ * @throws an {@link InvalidMessageError} if the entry is malformed or its hash is not 32 bytes long
  */
 export function decodeWakuMessageKeyValue(bytes: Uint8Array): WakuMessageKeyValue {
   const { messageHash, message, pubsubTopic } = readFields<EncodedWakuMessageKeyValue>(

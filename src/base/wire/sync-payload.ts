@@ -2,20 +2,23 @@ import { compareBytes } from '../lib/bytes.ts'
 
 /** Identifies a message in Waku Sync. Ids are ordered by time, then by hash. */
 export interface SyncId {
-  /** Nanoseconds since the Unix epoch, 0 to 2^63 - 1. */
+  /** The message's timestamp, in nanoseconds since the Unix epoch. Ranges from 0 to 2^63 - 1. */
   readonly timestamp: bigint
   /** The message hash, 32 bytes. */
   readonly hash: Uint8Array
 }
 
 /**
- * The bounds of a range: (`lower`, hash 0) inclusive to (`upper`, `upperHash`) exclusive. Only the hash of an upper bound is
- * encoded, and only if both times are equal, which they never are in payloads of this library.
+ * The bounds of a range of message ids. The range starts at the timestamp `lower` with an all-zero
+ * hash (inclusive), and ends at the timestamp `upper` with the hash `upperHash` (exclusive).
+ *
+ * Only the upper bound's hash is ever encoded, and only if the two timestamps are equal. This
+ * library never sends a range with equal timestamps, except in reply to such a range from a peer.
  */
 export interface RangeBounds {
   readonly lower: bigint
   readonly upper: bigint
-  /** 32 bytes; present only if `upper` equals `lower`. */
+  /** The hash of the upper bound (32 bytes). Present only if `upper` equals `lower`. */
   readonly upperHash?: Uint8Array
 }
 
@@ -24,25 +27,31 @@ export interface SkipRange extends RangeBounds {
   readonly type: 'skip'
 }
 
-/** A range with the XOR of all message hashes that the sender has in it, 32 bytes. */
+/**
+ * A range summarised by a 32-byte fingerprint, which is the XOR of the hashes of all the sender's
+ * messages in that range.
+ */
 export interface FingerprintRange extends RangeBounds {
   readonly type: 'fingerprint'
   readonly fingerprint: Uint8Array
 }
 
-/** A range with the ids of all messages that the sender has in it. */
+/** A range that lists the ids of all the sender's messages within its bounds. */
 export interface ItemSetRange extends RangeBounds {
   readonly type: 'item-set'
-  /** Strictly ascending, within the bounds. */
+  /** The message ids, in strictly ascending order. All of them lie within the range's bounds. */
   readonly items: readonly SyncId[]
   /** True if the sender already knows the receiver's items and expects no item set in return. */
   readonly reconciled: boolean
 }
 
-/** A range of a payload. */
+/** A range of message ids in a reconciliation payload. */
 export type SyncRange = SkipRange | FingerprintRange | ItemSetRange
 
-/** The topics of a session, as reference nodes since v0.37 state them. An empty list means all topics. */
+/**
+ * The topics that a sync session covers, in the layout that logos-delivery introduced in v0.37. An
+ * empty list means all topics.
+ */
 export interface TopicScope {
   readonly layout: 'topics'
   readonly pubsubTopics: readonly string[]
@@ -50,8 +59,11 @@ export interface TopicScope {
 }
 
 /**
- * The shards of a session. `spec` is the layout of WAKU-SYNC, which reference nodes use since v0.40: the first range starts at time
- * 0, and a payload without ranges is the scope alone. `shards` is the layout of reference nodes before v0.37.
+ * The shards that a sync session covers, in one of two payload layouts:
+ *
+ * - `spec`: the layout defined by WAKU-SYNC, which logos-delivery has used since v0.40. The first
+ *   range starts at time 0, and a payload without ranges consists of just the scope.
+ * - `shards`: the layout that logos-delivery used before v0.37.
  */
 export interface ShardScope {
   readonly layout: 'shards' | 'spec'
@@ -59,30 +71,38 @@ export interface ShardScope {
   readonly shards: readonly number[]
 }
 
-/** A payload of reconciliation. Its ranges are contiguous and strictly ascending. Only the layout `spec` allows an empty list. */
+/**
+ * A Waku Sync reconciliation payload. Its ranges are contiguous and strictly ascending. The list of
+ * ranges can be empty only in the `spec` layout.
+ */
 export interface SyncPayload {
   readonly scope: TopicScope | ShardScope
   readonly ranges: readonly SyncRange[]
 }
 
 /**
- * A payload without ranges in the layouts `topics` and `shards`. `no-ranges`: nothing is left to reconcile. `mismatch`: the peers have
- * no topic in common.
+ * A reconciliation payload that has no ranges, in the `topics` or `shards` layout.
+ *
+ * - `no-ranges`: there is nothing left to reconcile.
+ * - `mismatch`: the peers have no topic in common.
  */
 export type EmptySyncPayload = 'no-ranges' | 'mismatch'
 
-/** Limits for one payload. */
+/** Limits on the size of a single reconciliation payload. */
 export interface SyncPayloadLimits {
   readonly maxPayloadBytes: number
   readonly maxRanges: number
-  /** Items of all item sets together. */
+  /** The maximum total number of items across all item sets in a payload. */
   readonly maxItems: number
-  /** Pubsub topics, content topics, or shards: each list on its own. */
+  /**
+   * The maximum number of pubsub topics, content topics or shards. The limit applies to each list
+   * separately.
+   */
   readonly maxTopics: number
   readonly maxTopicBytes: number
 }
 
-/** The default limits. 100,000 items take about 4 MB. */
+/** The default limits for a reconciliation payload. For scale, 100,000 items take up about 4 MB. */
 export const SYNC_PAYLOAD_LIMITS: SyncPayloadLimits = {
   maxPayloadBytes: 4 * 1024 * 1024,
   maxRanges: 50_000,

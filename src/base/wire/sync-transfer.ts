@@ -6,21 +6,29 @@ import { decodeText, type Fields, readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 import { assertLimit } from './sync-bytes.ts'
 
-/** Protocol id of Waku Sync's transfer. The peer that has a message pushes it, one message per frame. */
+/**
+ * The protocol id for Waku Sync transfers. The peer that has the messages pushes them, one per
+ * frame.
+ */
 export const TRANSFER_PROTOCOL = '/vac/waku/transfer/1.0.0'
 
-/** The largest frame that the reference node reads by default. It closes the stream on a larger one. */
+/**
+ * The maximum size of a transfer frame that the reference node (logos-delivery) accepts by default.
+ * It closes the stream if it receives a larger frame.
+ */
 export const MAX_TRANSFER_BYTES = 153_600
 
-/** A transferred message. It carries no hash: the receiver computes it. */
+/**
+ * A message transferred by Waku Sync. The hash is not included, because the receiver computes it.
+ */
 export interface TransferredMessage {
   readonly pubsubTopic: string
   readonly message: WakuMessage
 }
 
-/** The size limit of a transfer. */
+/** The size limit for a transfer frame. */
 export interface TransferLimit {
-  /** The largest frame. @default {@link MAX_TRANSFER_BYTES} */
+  /** The maximum size of a frame. Defaults to {@link MAX_TRANSFER_BYTES}. */
   readonly maxBytes?: number | undefined
 }
 
@@ -34,10 +42,11 @@ const TRANSFER_FIELDS: Fields = { 1: ['first', 'bytes'], 2: ['second', 'bytes'] 
 const SLASH = 0x2f
 
 /**
- * Encodes a transferred message.
+ * Encodes a message as a Waku Sync transfer frame.
  *
- * @param isSpecLayout - true: field 1 is the message and field 2 the pubsub topic, as WAKU-SYNC and reference nodes since v0.40 have
- * them. Older ones have them the other way round. @default false
+ * @param isSpecLayout - whether to write the message in field 1 and the pubsub topic in field 2, as
+ * WAKU-SYNC specifies and logos-delivery has done since v0.40. Defaults to false, which writes them
+ * the other way round, as older releases expect.
  * @throws a {@link LimitExceededError} if the frame exceeds `maxBytes`
  */
 export function encodeTransfer(
@@ -55,15 +64,17 @@ export function encodeTransfer(
 }
 
 /**
- * Decodes a transferred message, with its fields in either order. The field that starts with a slash is the pubsub topic: no
- * encoded message starts with that byte.
+ * Decodes a Waku Sync transfer frame.
  *
- * @throws an {@link InvalidMessageError} if the bytes do not decode, or the topic or message is
+ * The two fields can be in either order. The field that starts with a slash is taken to be the
+ * pubsub topic, because an encoded message never starts with that byte.
+ *
+ * @throws an {@link InvalidMessageError} if the frame is malformed, or if the topic or message is
  * missing
  * @throws a {@link LimitExceededError} if the frame exceeds `maxBytes`
  */
 export function decodeTransfer(bytes: Uint8Array, limit: TransferLimit): TransferredMessage
-/** Decodes a transferred message of at most {@link MAX_TRANSFER_BYTES}. */
+/** Decodes a Waku Sync transfer frame, with a size limit of {@link MAX_TRANSFER_BYTES}. */
 export function decodeTransfer(bytes: Uint8Array): TransferredMessage
 export function decodeTransfer(
   bytes: Uint8Array,

@@ -23,7 +23,7 @@ import {
   type TopicScope
 } from './sync-payload.ts'
 
-/** Protocol id of Waku Sync's reconciliation. All payload layouts use it. */
+/** The protocol id for Waku Sync reconciliation. It is the same for all payload layouts. */
 export const RECONCILIATION_PROTOCOL = '/vac/waku/reconciliation/1.0.0'
 
 const NO_RANGES = 0
@@ -37,12 +37,13 @@ type Layout = SyncPayload['scope']['layout']
 const LAYOUTS: readonly Layout[] = ['topics', 'spec', 'shards']
 
 /**
- * Encodes a payload of reconciliation.
+ * Encodes a Waku Sync reconciliation payload.
  *
- * The reference node cannot read a payload that ends with a time before 1972: it expects at least nine bytes there.
+ * The reference node (logos-delivery) cannot read a payload that ends with a timestamp before 1972,
+ * because it expects at least nine bytes at that position.
  *
- * @throws an {@link InvalidArgumentError} if the ranges are not contiguous and ascending, an item
- * is out of order or outside of its range, or a time, hash or topic is invalid
+ * @throws an {@link InvalidArgumentError} if the ranges are not contiguous and ascending, if an
+ * item is out of order or outside its range, or if a timestamp, hash or topic is invalid
  * @see WAKU-STORE-SYNC
  */
 export function encodeSyncPayload(
@@ -77,14 +78,15 @@ export function encodeSyncPayload(
 }
 
 /**
- * Decodes a payload of reconciliation.
+ * Decodes a Waku Sync reconciliation payload.
  *
- * Without a `layout`, it tries `topics`, `spec` and `shards`: only the content tells them apart. That works for every first range
- * wider than 2 ns.
+ * A payload does not identify its layout. If you omit `layout`, the function detects it from the
+ * content by trying `topics`, `spec` and `shards` in turn. Detection works whenever the first range
+ * is wider than 2 ns.
  *
  * @throws an {@link InvalidMessageError} if the bytes are not valid in any layout
- * @throws a {@link LimitExceededError} if the payload exceeds a limit, before memory is allocated
- * for it
+ * @throws a {@link LimitExceededError} if the payload exceeds a limit. Limits are checked before
+ * memory is allocated.
  */
 export function decodeSyncPayload(
   bytes: Uint8Array,

@@ -1,5 +1,6 @@
 /**
- * `waku-light/resume`: keeps an archive complete, with live messages and everything that was missed.
+ * `waku-light/resume`: keeps an archive complete by storing live messages and fetching any that
+ * were missed.
  *
  * @module resume
  */

@@ -22,11 +22,20 @@ import type { DeprecatedResumeOptions } from './deprecated/types.ts'
 /** Dependencies of {@link createResume}. */
 export interface ResumeComponents {
   readonly archive: Pick<Archive, 'putMany' | 'has' | 'walkKeys' | 'getCoverage'>
-  /** Fetches missed messages. Without it, only live messages reach the archive, and nothing is known to be complete. */
+  /**
+   * The store client that fetches missed messages. If omitted, the archive receives only live
+   * messages, and no time range is known to be complete.
+   */
   readonly store?: Pick<StoreClient, 'queryPages' | 'queryHashes' | 'lookup'> | undefined
-  /** Receives live messages. Without it, or without `contentTopics`, or with `privacy`, the store is polled. */
+  /**
+   * The filter client that receives live messages. Store nodes are polled instead if this client is
+   * omitted, if the `contentTopics` option is omitted, or if the `privacy` option is set.
+   */
   readonly filter?: Pick<FilterClient, 'subscribe'> | undefined
-  /** Provides the store nodes to ask. Without it, the store client chooses one node for each request. */
+  /**
+   * The light node that provides the store nodes to query. If omitted, the store client picks one
+   * store node for each request.
+   */
   readonly node?: ResumeNode | undefined
 }
 
@@ -34,72 +43,110 @@ export interface ResumeComponents {
 export interface ResumeNode {
   readonly servicePeers: Pick<ServicePeers, 'candidates' | 'waitForConnection'> &
     Partial<Pick<ServicePeers, 'network'>>
-  /** The status becomes `offline` as soon as this list is empty. */
+  /**
+   * The ids of the connected peers. The resume status changes to `offline` as soon as this list is
+   * empty.
+   */
   readonly connectedPeers?: readonly string[] | undefined
-  /** Lets resume retry as soon as a node connects. */
+  /**
+   * Registers a listener for connection changes, so that resume can retry as soon as a service node
+   * connects.
+   */
   onConnectionChange?(
     listener: (change: { readonly connected: boolean; readonly peerId?: string }) => void
   ): () => void
 }
 
-/** Default options of {@link createResume}. */
+/** The default options for {@link createResume}. */
 export const RESUME_DEFAULTS = {
   windowMs: 6 * 60 * 60 * 1_000,
   lateArrivalMs: 65 * 60 * 1_000,
   intervalMs: 60_000,
   pollIntervalMs: 5_000,
   maxNodes: 3,
-  /** @deprecated Use `lateArrivalMs`. */
+  /** @deprecated Use `lateArrivalMs` instead. */
   healingMs: 3_900_000,
-  /** @deprecated Comparisons overlap by a minute. */
+  /** @deprecated Successive comparisons with the store now overlap by one minute. */
   overlapMs: 20_000,
-  /** @deprecated It is not an option any more. */
+  /** @deprecated This is no longer an option of `createResume`. */
   recheckIntervalMs: 1_800_000,
-  /** @deprecated It is not an option. */
+  /** @deprecated The minimum backoff is not configurable. */
   minBackoffMs: 1_000,
-  /** @deprecated It is not an option. */
+  /** @deprecated The maximum backoff is not configurable. */
   maxBackoffMs: 60_000
 } as const
 
 const NUMBERS = ['windowMs', 'lateArrivalMs', 'intervalMs', 'pollIntervalMs', 'maxNodes'] as const
 
-/** Options of {@link createResume}. */
+/** Options for {@link createResume}. */
 export interface ResumeOptions extends DeprecatedResumeOptions {
-  /** @default all messages of the pubsub topics that the nodes serve */
+  /**
+   * The content topics to archive. By default, all messages on the pubsub topics that the service
+   * nodes serve are archived.
+   */
   readonly contentTopics?: readonly string[] | undefined
-  /** @default derived from each content topic */
+  /** The pubsub topic (shard) to read from. By default, it is derived from each content topic. */
   readonly pubsubTopic?: string | undefined
   /**
-   * Name of the archive, if several tabs share it. Then only one of them compares it with the store. Without a name, or without Web
-   * Locks, every tab does that, which costs traffic but loses no messages.
+   * A name for the archive. Set it if several tabs share the archive, so that only one tab compares
+   * the archive with the store nodes.
+   *
+   * Without a name, or if Web Locks are unavailable, every tab runs its own comparisons. This uses
+   * more bandwidth, but no messages are lost.
    */
   readonly name?: string | undefined
-  /** How much history to read on the first start, in milliseconds. @default 21600000, 6 hours */
+  /**
+   * How much history to fetch on the first start, in milliseconds. Defaults to 6 hours.
+   *
+   * @default 21600000
+   */
   readonly windowMs?: number | undefined
   /**
-   * How late store nodes can receive a message from each other, in milliseconds. Periods that have become older than this are compared
-   * once more with all store nodes in use, at the start and every 30 minutes.
+   * How late a message can reach a store node from another store node and still be found, in
+   * milliseconds. Defaults to 65 minutes.
    *
-   * @default 3900000, 65 minutes
+   * Once a time range is older than this, it is compared one more time with all the store nodes in
+   * use. This check runs on startup and every 30 minutes.
+   *
+   * @default 3900000
    */
   readonly lateArrivalMs?: number | undefined
-  /** Time between two comparisons while messages are pushed, in milliseconds. @default 60000 */
+  /**
+   * How often to check store nodes for missed messages while live delivery is working, in
+   * milliseconds.
+   *
+   * @default 60000
+   */
   readonly intervalMs?: number | undefined
-  /** Time between two comparisons while no messages are pushed, in milliseconds. @default 5000 */
+  /**
+   * How often to poll store nodes while there is no live delivery, in milliseconds.
+   *
+   * @default 5000
+   */
   readonly pollIntervalMs?: number | undefined
   /**
-   * How many store nodes to use. With three or more, further nodes are asked if some of them fail.
+   * The number of store nodes to use. If this is 3 or more, other store nodes are also queried when
+   * some of the chosen nodes fail.
    *
    * @default 3
    */
   readonly maxNodes?: number | undefined
-  /** `'time-range'` hides the content topics from the store nodes, at the cost of reading all messages. */
+  /**
+   * Set this to `'time-range'` to hide your content topics from store nodes, at the cost of
+   * downloading the messages of all topics.
+   */
   readonly privacy?: 'time-range' | undefined
   /**
-   * The current time in milliseconds since the Unix epoch. It can be wrong, and it can jump. @default Date.now
+   * Returns the current time, in milliseconds since the Unix epoch. The clock does not have to be
+   * accurate or monotonic.
+   *
+   * @default Date.now
    */
   readonly clock?: (() => number) | undefined
-  /** Called with each ephemeral message that a node pushes, in every tab that runs `follow`. Such messages are never stored. */
+  /**
+   * Called with each ephemeral message that a service node pushes, in every tab that is running
+   * `follow`. Ephemeral messages are never stored.
+   */
   readonly onEphemeral?: ((message: StoredMessage) => void) | undefined
   /** @internal */
   readonly platform?: Partial<ResumePlatform> | undefined

@@ -11,22 +11,32 @@ import type { FollowedNeed, FollowerState } from './follower.ts'
 import { Inbox } from './inbox.ts'
 import type { ResumeNode } from './options.ts'
 
-/** How the messages of a receiver's subscription arrive. */
+/** The delivery state of a receiver's subscription. */
 export interface ReceiverState {
   /**
-   * - `live`: a node pushes messages as they are published.
-   * - `polling`: no node pushes messages, so the store is asked for them.
-   * - `offline`: neither, or not yet, or the subscription is closed.
+   * How messages are currently being delivered.
+   *
+   * - `live`: a service node pushes messages as they are published.
+   * - `polling`: no service node is pushing messages, so store nodes are polled instead.
+   * - `offline`: both methods are failing, neither has started yet, or the subscription is closed.
    */
   readonly status: 'live' | 'polling' | 'offline'
   /**
-   * While `live`, why missed messages cannot be fetched. While `polling`, why no node pushes. While `offline`, why neither works.
-   * A {@link RemoteStatusError} with status 403 if all nodes forbid the topic, and otherwise usually a {@link NoUsablePeerError}.
+   * The current error, if any. Its meaning depends on `status`:
+   *
+   * - `live`: why missed messages cannot be fetched.
+   * - `polling`: why no service node is pushing messages.
+   * - `offline`: why neither live delivery nor polling works.
+   *
+   * If all service nodes deny access to the topic, this is a {@link RemoteStatusError} with
+   * status 403. Otherwise, it is usually a {@link NoUsablePeerError}.
    */
   readonly error: Error | undefined
   /**
-   * Past periods that may lack messages, in nanoseconds. They are filled once a store node answers, unless the receiver has
-   * delivered 10,000 newer messages by then. Such a gap stays.
+   * Past time ranges in which messages may be missing, in nanoseconds.
+   *
+   * A gap is filled as soon as a store node responds. However, if the receiver has already
+   * delivered 10,000 newer messages by that time, the gap is permanent.
    */
   readonly gaps: readonly TimeRange[]
 }

@@ -26,15 +26,18 @@ export interface ReceiverComponents {
   readonly node: ResumeNode
 }
 
-/** Options of {@link createReceiver}. */
+/** Options for {@link createReceiver}. */
 export type ReceiverOptions = Pick<
   ResumeOptions,
   'intervalMs' | 'pollIntervalMs' | 'maxNodes' | 'clock'
 >
 
-/** Delivers new messages once each, those that were missed during an outage included. */
+/** Delivers each new message once, including messages that were missed during an outage. */
 export interface Receiver {
-  /** Subscribes to your data. Messages that do not decode are skipped, and reported to `onProgress`. */
+  /**
+   * Subscribes to a topic and decodes its messages with a codec. Messages that fail to decode are
+   * skipped and reported to `onProgress`.
+   */
   subscribe<C extends MaybeCodec = MaybeCodec>(
     topic: { readonly contentTopic: string; readonly pubsubTopic?: string | undefined },
     onMessage: IfCodec<
@@ -45,16 +48,19 @@ export interface Receiver {
     options: WithCodec<object, C>
   ): ReceiverSubscription
   /**
-   * Calls a listener with each message of a topic that is published from now on. Missed messages come late, and not always in order.
+   * Subscribes to a topic, and calls `onMessage` with each message that is published from now on.
+   * Missed messages are delivered late, and possibly out of order.
    *
-   * @param topic - without `pubsubTopic`, that is derived from `contentTopic` once a node answers
-   * @throws an {@link InvalidArgumentError}, {@link ClosedError}
+   * @param topic - the topic to subscribe to. If you omit `pubsubTopic`, it is derived from
+   * `contentTopic` once a service node responds.
+   * @throws an {@link InvalidArgumentError} if an argument is invalid
+   * @throws a {@link ClosedError} if the receiver is closed
    */
   subscribe<_C extends MaybeCodec = MaybeCodec>(
     topic: { readonly contentTopic: string; readonly pubsubTopic?: string | undefined },
     onMessage: (message: StoredMessage) => void
   ): ReceiverSubscription
-  /** Ends all subscriptions. Can be called again. */
+  /** Ends all subscriptions. It is safe to call this more than once. */
   close(): void
 }
 
@@ -64,27 +70,38 @@ type SubscribeArguments = [
   decoding?: DecoderOptions
 ]
 
-/** A subscription of a {@link Receiver}. */
+/** A subscription created by a {@link Receiver}. */
 export interface ReceiverSubscription {
-  /** The current state. Immutable: each change creates a new object. */
+  /** The current state. It is immutable, so each change creates a new object. */
   readonly state: ReceiverState
-  /** Calls a listener when {@link ReceiverSubscription.state} has changed, until the subscription ends; returns a function that removes it. */
+  /**
+   * Calls a listener whenever {@link ReceiverSubscription.state} changes, until the subscription
+   * ends. Returns a function that removes the listener.
+   */
   onStateChange(listener: (state: ReceiverState) => void): () => void
-  /** Waits for running attempts to subscribe or to change nodes, and tells whether a node pushes the topic. If none does, the store is polled meanwhile. */
+  /**
+   * Checks whether a service node is pushing the topic's messages, after waiting for any pending
+   * attempts to subscribe or switch nodes. While no service node is pushing messages, store nodes
+   * are polled instead.
+   */
   isLive(): Promise<boolean>
   /** Ends the subscription. No message is delivered afterwards. */
   close(): void
 }
 
 /**
- * Creates a {@link Receiver}. Unlike {@link createResume} it keeps no messages, and topics can come and go. Ten topics of a shard
- * share their store requests.
+ * Creates a {@link Receiver}, which delivers live messages and catches up after outages.
  *
- * @throws an {@link InvalidArgumentError} for invalid options or missing components
+ * Unlike {@link createResume}, a receiver does not store messages, and you can add and remove
+ * topics at any time. Store requests are batched, with up to ten topics of the same shard per
+ * request.
+ *
+ * @throws an {@link InvalidArgumentError} if an option is invalid or a component is missing
  *
  * @example
  * ```ts
- * const receiver = createReceiver({ node, store: new StoreClient(node), filter: new FilterClient(node) })
+ * const store = new StoreClient(node)
+ * const receiver = createReceiver({ node, store, filter: new FilterClient(node) })
  * const subscription = receiver.subscribe({ contentTopic: '/chat/1/lobby/proto' }, render)
  * subscription.onStateChange(({ status, error }) => show(status, error))
  * ```

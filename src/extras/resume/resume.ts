@@ -26,49 +26,66 @@ import { Scope } from './scope.ts'
 import { type ResumeState, SharedState } from './state.ts'
 import { TopicGroup } from './topic-group.ts'
 
-/** Keeps an archive complete: live messages, and everything that was missed. */
+/** Keeps an archive complete by storing live messages and fetching any that were missed. */
 export interface Resume extends DeprecatedResumeMethods {
-  /** The current state. Immutable: each change creates a new object. */
+  /** The current state. It is immutable, so each change creates a new object. */
   readonly state: ResumeState
-  /** Calls a listener when {@link Resume.state} has changed; returns a function that removes it. */
+  /**
+   * Calls a listener whenever {@link Resume.state} changes. Returns a function that removes the
+   * listener.
+   */
   onStateChange(listener: (state: ResumeState) => void): () => void
-  /** Calls a listener with each ephemeral message that a node pushes while `follow` runs; returns a function that removes it. */
+  /**
+   * Calls a listener with each ephemeral message that a service node pushes while `follow` is
+   * running. Returns a function that removes the listener.
+   */
   onEphemeral(listener: (message: StoredMessage) => void): () => void
   /**
-   * Reads everything that was missed, once. The result is deprecated: use {@link Resume.state}.
+   * Fetches all missed messages once, without waiting for new messages. The return value is
+   * deprecated, so use {@link Resume.state} instead.
    *
-   * What one store node returns is stored at once, and then compared with the others. The call waits for that, but only 10 s for a
-   * silent node. It has no timeout by default.
+   * Messages from one store node are stored immediately and then compared with the other store
+   * nodes. The call waits for this comparison, but gives up on an unresponsive store node after
+   * 10 s. By default, the call itself has no timeout.
    *
-   * @throws a {@link NoUsablePeerError} if no store node answers; messages that were read before
-   * are stored
-   * @throws a {@link StorageError}, {@link StorageFullError}, {@link ClosedError},
-   * {@link TimeoutError} or the signal's reason
+   * @throws a {@link NoUsablePeerError} if no store node responds. Messages that were already
+   * fetched stay in the archive.
+   * @throws a {@link StorageError} or {@link StorageFullError} if the archive fails or is full
+   * @throws a {@link ClosedError} if the archive or the light node is closed
+   * @throws a {@link TimeoutError} if the call times out
+   * @throws the signal's reason if the call is aborted
    */
   run(options?: CallOptions<ResumeProgress>): Promise<ResumeResult & void>
   /**
-   * Reads everything that was missed, then stores new messages until the signal is aborted. If several tabs share the archive,
-   * one of them does this while the others wait.
+   * Fetches all missed messages, then keeps storing new messages until the signal is aborted. If
+   * several tabs share the archive, one tab does the work while the others wait.
    *
-   * @throws the signal's reason; {@link StorageError} or {@link ClosedError} if the archive is gone
+   * @throws the signal's reason when the call is aborted
+   * @throws a {@link StorageError} or {@link ClosedError} if the archive is no longer available
    */
   follow(options?: ResumeFollowOptions): Promise<never>
   /**
-   * Reads at least `count` messages before the newest gap, or before the oldest message if there is no gap. That includes messages
-   * that were pruned. Works while `follow` runs.
+   * Fetches at least `count` older messages, including messages that were pruned from the archive.
+   * You can call this while `follow` is running.
+   *
+   * It reads backward from the newest gap, or from the oldest message if there are no gaps.
    *
    * @returns false if there are no older messages
-   * @throws as {@link Resume.run}
+   * @throws the same errors as {@link Resume.run}
    */
   loadOlder(count: number, options?: CallOptions): Promise<boolean>
-  /** Returns the time ranges for which the archive has every message that a store node had when it was asked. */
+  /**
+   * Returns the time ranges in which the archive is complete, meaning that it has every message
+   * that a store node had when it was queried.
+   */
   ranges(options?: { readonly signal?: AbortSignal }): Promise<readonly TimeRange[]>
 }
 
 /**
- * Creates a {@link Resume} for some topics. It does nothing until one of its methods is called, and needs no closing.
+ * Creates a {@link Resume}, which keeps an archive of the specified topics complete. It does
+ * nothing until you call one of its methods, and you don't need to close it.
  *
- * @throws an {@link InvalidArgumentError} for invalid options or missing components
+ * @throws an {@link InvalidArgumentError} if an option is invalid or a component is missing
  * @see WAKU-STORE-SYNC, Store Resume
  *
  * @example
@@ -83,7 +100,10 @@ export interface Resume extends DeprecatedResumeMethods {
  * ```
  */
 export function createResume(components: ResumeComponents, options?: ResumeOptions): Resume
-/** @deprecated Give the archive `getCoverage`, and the store client `queryHashes`. */
+/**
+ * @deprecated Use the other overload instead, with an archive that implements `getCoverage` and a
+ * store client that implements `queryHashes`.
+ */
 export function createResume(
   components: DeprecatedResumeComponents,
   options?: ResumeOptions

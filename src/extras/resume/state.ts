@@ -5,31 +5,49 @@ import type { StoredMessage } from '../../base/message/message.ts'
 /** Asks the tab that runs `follow` for its state. */
 const STATE_REQUEST = 'ask'
 
-/** How complete the archive is. While another tab runs `follow`, the state comes from that tab. */
+/**
+ * Describes how complete the archive is. If another tab is running `follow`, the state comes from
+ * that tab.
+ */
 export interface ResumeState {
   /**
-   * - `live`: a node pushes messages as they are published.
-   * - `polling`: no node pushes messages, so the store is asked for them.
-   * - `offline`: neither, or `follow` does not run.
+   * How new messages are currently being received.
+   *
+   * - `live`: a service node pushes messages as they are published.
+   * - `polling`: no service node is pushing messages, so store nodes are polled instead.
+   * - `offline`: neither method is working, or `follow` is not running.
    */
   readonly status: 'live' | 'polling' | 'offline'
   /**
-   * The archive has every message before this time, in nanoseconds, that a store node had when it was asked; except in `gaps`.
-   * Stays at the newest message if there are no new ones.
+   * The time up to which the archive is complete, in nanoseconds. Except in `gaps`, the archive has
+   * every earlier message that a store node had when it was queried.
+   *
+   * If no new messages arrive, this value stays at the time of the newest message.
    */
   readonly checkedUntil: bigint | undefined
   /**
-   * How far the local clock is ahead of the network's, in milliseconds; negative if it is behind. Rounded to a second. Estimated from
-   * messages that others send while `follow` runs, so it is undefined until three of them have arrived. Your own messages
-   * say nothing about the skew, so add them to the archive before you send them. Anybody can feign a skew of up to 25 s, so
-   * correct such a skew by 10 s at most. Old messages that reach the store nodes late can feign more.
+   * How far the local clock is ahead of the network's clock, in milliseconds, rounded to the
+   * nearest second. Negative if the local clock is behind.
+   *
+   * The skew is estimated from messages that other people send while `follow` is running, and is
+   * undefined until three such messages have arrived. Your own messages reveal nothing about the
+   * skew. To exclude them from the estimate, add them to the archive before you send them.
+   *
+   * Anyone can fake a skew of up to 25 s, so if the estimate is within that range, correct your
+   * clock by at most 10 s. Old messages that reach the store nodes late can make the skew look even
+   * larger.
    */
   readonly clockSkewMs: number | undefined
-  /** When a store node was last asked, in milliseconds since the Unix epoch. */
+  /** When a store node was last queried, in milliseconds since the Unix epoch. */
   readonly checkedAtMs: number | undefined
-  /** Periods that may lack messages. They are filled in the background, if there is a store node. */
+  /**
+   * Time ranges in which messages may be missing. They are filled in the background if a store node
+   * is available.
+   */
   readonly gaps: readonly TimeRange[]
-  /** Why no node answers, or why messages cannot be stored. */
+  /**
+   * The error that explains why no service node is responding, or why messages cannot be stored.
+   */
   readonly error: Error | undefined
 }
 

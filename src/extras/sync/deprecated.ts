@@ -6,10 +6,10 @@ import type { LookupOptions } from '../../store/options.ts'
 import type { SyncReplyOptions } from './engine/reply.ts'
 import type { SyncArchive, SyncComponents, SyncOptions, SyncPlatform } from './options.ts'
 
-/** @deprecated Use {@link SyncReplyOptions}. */
+/** @deprecated Use {@link SyncReplyOptions} instead. */
 export type AnswerTuning = Omit<SyncReplyOptions, 'tellAgain'>
 
-/** @deprecated Use `SyncComponents['store']`. */
+/** @deprecated Use `SyncComponents['store']` instead. */
 export interface SyncStore {
   /** Fetches messages by hash. */
   lookup(
@@ -18,7 +18,7 @@ export interface SyncStore {
   ): AsyncIterable<StoredMessage>
 }
 
-/** @deprecated Sync uses `navigator.locks`. */
+/** @deprecated No longer needed, because sync uses `navigator.locks`. */
 export interface SyncLocks {
   /** Runs the callback while holding the named lock. */
   request(
@@ -28,37 +28,40 @@ export interface SyncLocks {
   ): Promise<unknown>
 }
 
-/** @deprecated Sync uses `document`. */
+/** @deprecated No longer needed, because sync reads the page's visibility from `document`. */
 export interface SyncVisibility {
   readonly visibilityState: string
-  /** Listens for changes of visibility. */
+  /** Adds a listener for visibility changes. */
   addEventListener(type: 'visibilitychange', listener: () => void): void
-  /** Stops listening. */
+  /** Removes a listener for visibility changes. */
   removeEventListener(type: 'visibilitychange', listener: () => void): void
 }
 
-/** @deprecated Use {@link SyncOptions}, and pass `archive` with the components. */
+/**
+ * @deprecated Use {@link SyncOptions} instead, and pass `archive` in the first argument of
+ * `createSync`.
+ */
 export interface SyncInit extends SyncOptions {
-  /** @deprecated Pass it with the components. */
+  /** @deprecated Pass `archive` in the first argument of `createSync` instead. */
   readonly archive:
     | SyncArchive
     | (Omit<SyncArchive, 'onAdd'> & {
-        /** @deprecated Use `onAdd`. */
+        /** @deprecated Use `onAdd` instead. */
         subscribe: SyncArchive['onAdd']
       })
-  /** @deprecated Use fake timers in tests. */
+  /** @deprecated Use fake timers in your tests instead. */
   readonly now?: (() => number) | undefined
-  /** @deprecated Replace `Math.random` in tests. */
+  /** @deprecated Mock `Math.random` in your tests instead. */
   readonly random?: (() => number) | undefined
-  /** @deprecated Use fake timers in tests. */
+  /** @deprecated Use fake timers in your tests instead. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
-  /** @deprecated Sync uses `navigator.locks`. */
+  /** @deprecated No longer needed, because sync uses `navigator.locks`. */
   readonly locks?: SyncLocks | null | undefined
-  /** @deprecated Sync uses `document`. */
+  /** @deprecated No longer needed, because sync reads the page's visibility from `document`. */
   readonly visibility?: SyncVisibility | null | undefined
 }
 
-/** @deprecated Use {@link SyncComponents}, which includes the archive. */
+/** @deprecated Use {@link SyncComponents} instead, which includes the archive. */
 export interface DeprecatedSyncComponents extends Pick<SyncComponents, 'node'> {
   readonly store?: SyncStore | undefined
 }

@@ -1,6 +1,8 @@
 /**
- * `waku-light/sync`: keeps an archive in sync with the archives of peers (Waku Sync). {@link createSync} does all of it. The classes
- * {@link SyncIndex} and {@link SyncSession} do no I/O, so you can use them with your own transport.
+ * `waku-light/sync`: keeps an archive in sync with peers' archives, using the Waku Sync protocol.
+ *
+ * {@link createSync} handles the whole process. The {@link SyncIndex} and {@link SyncSession}
+ * classes perform no I/O, so you can use them with your own transport.
  *
  * @module sync
  */

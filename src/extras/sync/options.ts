@@ -19,44 +19,53 @@ import type { SyncSessionOptions } from './engine/sync-session.ts'
 
 /** Dependencies of {@link createSync}. */
 export interface SyncComponents {
-  /** A {@link LightNode}, or any libp2p. */
+  /** A {@link LightNode}, or an object that wraps any other libp2p instance. */
   readonly node: SyncNode
   /** The archive to keep in sync. Received messages are stored there. */
   readonly archive: SyncArchive
-  /** Fetches messages that a peer does not transfer. Without it, they stay missing. */
+  /**
+   * The store client that fetches the messages that a peer does not transfer. If omitted, those
+   * messages remain missing.
+   */
   readonly store?: Pick<StoreClient, 'lookup'> | undefined
 }
 
-/** The part of a node that sync uses. {@link LightNode} implements it. */
+/** The part of a light node that sync uses. {@link LightNode} implements this interface. */
 export interface SyncNode {
-  /** Any libp2p. */
+  /** The libp2p instance to sync over. It does not have to belong to a light node. */
   readonly streamHost: StreamHost
   /**
-   * The nodes to sync with. Sync connects to them as needed. Without this, it syncs with connected peers that support the
-   * protocol.
+   * The service nodes to sync with. Connections to them are opened as needed. If omitted, sync uses
+   * the connected peers that support the protocol.
    */
   readonly servicePeers?:
     | (Pick<ServicePeers, 'candidates' | 'openStream' | 'maxMessageBytes'> &
         Partial<Pick<ServicePeers, 'network' | 'request' | 'traceStream'>>)
     | undefined
-  /** Calls a listener when a peer connects or disconnects. Without this, sync does not start right after a reconnection. */
+  /**
+   * Calls a listener when a peer connects or disconnects. If this method is omitted, reconnecting
+   * does not trigger an immediate sync.
+   */
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
   ): () => void
 }
 
-/** The part of an archive that sync uses. Every archive of `waku-light/archive` implements it. */
+/**
+ * The part of an archive that sync uses. All archives from `waku-light/archive` implement this
+ * interface.
+ */
 export interface SyncArchive {
-  /** Stores messages. Resolves with those that are new. */
+  /** Stores messages, and resolves with the messages that were not already in the archive. */
   putMany(messages: readonly StoredMessage[]): Promise<readonly StoredMessage[]>
-  /** Returns messages by hash, in the order of the hashes. */
+  /** Looks up messages by hash. The results are in the same order as `hashes`. */
   get(hashes: readonly Uint8Array[]): Promise<readonly (StoredMessage | undefined)[]>
-  /** Yields the keys of all messages in a period. */
+  /** Yields the keys of all messages in a time range. */
   walkKeys(
     criteria: { readonly timeStart: bigint; readonly timeEnd?: bigint },
     options: { readonly signal?: AbortSignal }
   ): AsyncIterable<SyncKey>
-  /** Calls a listener for new messages. Returns a function that removes the listener. */
+  /** Calls a listener when new messages are added. Returns a function that removes the listener. */
   onAdd(listener: (messages: readonly SyncKey[]) => void): () => void
 }
 
@@ -65,7 +74,7 @@ export type SyncKey = Pick<ArchiveKey, 'messageHash' | 'pubsubTopic' | 'contentT
   readonly timestamp?: bigint | undefined
 }
 
-/** Defaults of {@link createSync}. */
+/** The default options for {@link createSync}. */
 export const SYNC_DEFAULTS = {
   intervalMs: 300_000,
   rangeMs: 3_600_000,
@@ -82,60 +91,111 @@ export const SYNC_DEFAULTS = {
   maxServedSessions: 4
 } as const
 
-/** Options of {@link createSync}. Times are in milliseconds. */
+/** Options for {@link createSync}. All durations are in milliseconds. */
 export interface SyncOptions {
-  /** Sync only messages on these pubsub topics. @default all */
+  /** The pubsub topics to sync. Defaults to all pubsub topics. */
   readonly pubsubTopics?: readonly string[] | undefined
-  /** Sync only messages on these content topics. @default all */
+  /** The content topics to sync. Defaults to all content topics. */
   readonly contentTopics?: readonly string[] | undefined
   /**
-   * Also answer sessions that peers start. Other nodes then choose this node as a sync partner, so leave it off in a web page.
+   * Whether to also accept sessions that peers initiate. This makes other nodes choose this node as
+   * a sync partner, so leave it off in a web page.
    *
    * @default false
    */
   readonly serve?: boolean | undefined
-  /** Answer store queries by hash from peers with a session. Turn it off if the node serves a store anyway. @default `serve` */
+  /**
+   * Whether to answer store lookups by hash from peers that have a sync session with this node.
+   * Turn this off if the node already serves the store protocol. Defaults to the value of `serve`.
+   */
   readonly serveLookups?: boolean | undefined
-  /** Sync now, after every reconnection, and every `intervalMs`. If false, only {@link Sync.syncNow} does. @default true */
+  /**
+   * Whether to sync automatically: on startup, after every reconnection, and every `intervalMs`. If
+   * false, a sync starts only when you call {@link Sync.syncNow}.
+   *
+   * @default true
+   */
   readonly automatic?: boolean | undefined
-  /** Time between automatic sessions. @default 300000 */
+  /** The interval between automatic sync sessions. @default 300000 */
   readonly intervalMs?: number | undefined
-  /** How far back a session goes. @default 3600000 */
+  /** How much history a sync session compares, in milliseconds. @default 3600000 */
   readonly rangeMs?: number | undefined
-  /** Leave out messages newer than this: they may still be on their way to some nodes. @default 20000 */
+  /**
+   * The minimum age of the messages to sync, in milliseconds. Newer messages are excluded, because
+   * they may not have reached all nodes yet.
+   *
+   * @default 20000
+   */
   readonly jitterMs?: number | undefined
-  /** How far back sessions of peers may go. @default 21600000, six hours */
+  /**
+   * How far back a peer-initiated session can go, in milliseconds. Defaults to 6 hours.
+   *
+   * @default 21600000
+   */
   readonly servedRangeMs?: number | undefined
-  /** Timeout for a session with all of its transfers. @default 120000 without progress */
+  /**
+   * The timeout for a whole session, including its transfers. Defaults to an idle timeout of 120 s,
+   * which restarts whenever the session makes progress. A value that you set is a hard limit.
+   */
   readonly timeoutMs?: number | undefined
-  /** Timeout for each payload of the peer. @default 15000 without progress */
+  /**
+   * How long to wait for each payload from the peer. Defaults to an idle timeout of 15 s, which
+   * restarts whenever the exchange makes progress. A value that you set is a hard limit.
+   */
   readonly replyTimeoutMs?: number | undefined
-  /** How long to wait for the next transferred message before asking store nodes. @default 3000 without progress */
+  /**
+   * How long to wait for the peer to transfer the next message before falling back to store nodes.
+   * Defaults to an idle timeout of 3 s, which restarts whenever the transfer makes progress. A
+   * value that you set is a hard limit for each message.
+   */
   readonly transferIdleMs?: number | undefined
-  /** How long after a session to accept messages that it found missing. @default 60000 */
+  /**
+   * The grace period after a session ends, during which messages that it identified as missing are
+   * still accepted.
+   *
+   * @default 60000
+   */
   readonly lateTransferMs?: number | undefined
-  /** The longest time for which a failing peer is avoided. The first time is `intervalMs`. @default 3600000 */
+  /**
+   * The maximum time to back off from a failing peer. The backoff starts at `intervalMs`.
+   *
+   * @default 3600000
+   */
   readonly maxBackoffMs?: number | undefined
-  /** The largest number of messages in the index. @default 1000000 */
+  /** The maximum number of messages in the index. @default 1000000 */
   readonly maxEntries?: number | undefined
-  /** The largest number of messages that one session accepts. It stops comparing at this many differences. @default 100000 */
+  /**
+   * The maximum number of messages that a session accepts. A session also stops comparing once it
+   * has found this many differences.
+   *
+   * @default 100000
+   */
   readonly maxMessages?: number | undefined
-  /** The largest total size of the messages that one session accepts. @default 268435456, 256 MiB */
+  /**
+   * The maximum total size of the messages that a session accepts. Defaults to 256 MiB.
+   *
+   * @default 268435456
+   */
   readonly maxMessageBytes?: number | undefined
   /**
-   * The largest single message to transfer, with its pubsub topic. logos-delivery before 0.40 takes only 150 KiB.
+   * The maximum size of a single transferred message, including its pubsub topic.
    *
-   * @default the limit of the node's network, at least 153600
+   * Defaults to the network's message size limit (plus 1 KiB for the pubsub topic) or 153,600
+   * bytes, whichever is larger. Before v0.40, logos-delivery accepts at most 150 KiB.
    */
   readonly maxTransferBytes?: number | undefined
-  /** The largest number of peers to answer at the same time. @default 4 */
+  /** The maximum number of peers to serve concurrently. @default 4 */
   readonly maxServedSessions?: number | undefined
-  /** Tuning and limits of the protocol. @default chosen for the peer */
+  /**
+   * Tuning options and limits for the reconciliation protocol. By default, they are chosen to suit
+   * each peer.
+   */
   readonly session?: Partial<SyncSessionOptions> | undefined
-  /** Start no session while the page is hidden. @default false */
+  /** If true, no automatic sessions start while the page is hidden. @default false */
   readonly pauseWhileHidden?: boolean | undefined
   /**
-   * Of all tabs that use the same name, one syncs automatically.
+   * The name of the lock that coordinates tabs. Among tabs that use the same name, only one syncs
+   * automatically.
    *
    * If a page syncs several archives, pass a different name for each. Otherwise only one of the
    * archives is synced automatically.

@@ -1,44 +1,59 @@
 import type { ProgressEvent } from '../../options.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
 
-/** Which side started a session. */
+/** This node's role in a sync session, which depends on which side started the session. */
 export type SyncRole = 'initiator' | 'responder'
 
-/** The result of a session. */
+/** The result of a sync session. */
 export interface SyncResult {
   readonly peerId: string
   readonly role: SyncRole
   readonly window: SyncWindow
-  /** Present if the peer does not compare the start of `window`: it was seen to compare from this time on, in nanoseconds. */
+  /**
+   * The start of the time range that the peer was observed to compare, in nanoseconds. Present only
+   * if the peer does not go back as far as the start of `window`.
+   */
   readonly comparedSince?: bigint
   /**
-   * - `in-sync`: there was no difference.
-   * - `reconciled`: all differences were found and transferred.
-   * - `partial`: some messages were not transferred (see `missing` and `unsent`), or the session ended before all differences were
-   *   found. The next session continues. Also if the peer does not go back far enough: see `comparedSince`.
+   * The outcome of the session.
+   *
+   * - `in-sync`: there were no differences.
+   * - `reconciled`: all differences were found, and the missing messages were transferred.
+   * - `partial`: some messages were not transferred (see `missing` and `unsent`), or the session
+   *   ended before all differences were found. In both cases, the next session continues the work.
+   *   The outcome is also `partial` if the peer does not go back far enough (see `comparedSince`).
    * - `mismatch`: the peers have no topic in common, so nothing was compared.
    */
   readonly outcome: 'in-sync' | 'reconciled' | 'partial' | 'mismatch'
-  /** Payloads received from the peer. */
+  /** The number of payloads received from the peer. */
   readonly rounds: number
-  /** Bytes sent to compare the archives, without the messages. */
+  /** The number of bytes sent to compare the archives, excluding transferred messages. */
   readonly sentBytes: number
-  /** Bytes received to compare the archives, without the messages. */
+  /** The number of bytes received to compare the archives, excluding transferred messages. */
   readonly receivedBytes: number
-  /** New messages in our archive, transferred by the peer or fetched from a store. */
+  /**
+   * The number of new messages added to the local archive, whether they were transferred by the
+   * peer or fetched from a store node.
+   */
   readonly received: number
-  /** Messages that the peer has read. It does not confirm that it stored them. */
+  /**
+   * The number of sent messages that the peer has read. The peer does not confirm that it stored
+   * them.
+   */
   readonly sent: number
-  /** Messages that the peer says it has and that did not arrive. */
+  /** The number of messages that the peer claimed to have, but that did not arrive. */
   readonly missing: number
   /**
-   * Messages that the peer lacks and may not have read: too large to transfer, deleted meanwhile, or refused. If the stream breaks,
-   * all of its messages count, because it is unknown which ones arrived.
+   * The number of messages that the peer is missing and may not have received, because they were
+   * too large to transfer, were deleted in the meantime, or were rejected.
+   *
+   * If the transfer stream breaks, all of its messages are counted, because there is no way to know
+   * which of them arrived.
    */
   readonly unsent: number
 }
 
-/** Events of sessions. Later versions may add new kinds. */
+/** An event emitted by a sync session. Future versions may add new event types. */
 export type SyncProgress =
   | ProgressEvent<
       'sync:start',
@@ -55,11 +70,11 @@ export type SyncProgress =
 
 /** Why a received message was dropped. */
 export type SyncRejection =
-  /** The message does not decode, is ephemeral, or has no content topic. */
+  /** The message is malformed, is ephemeral, or has no content topic. */
   | 'invalid'
-  /** The topic or time of the message is outside of the session. */
+  /** The message's topic or timestamp is outside the scope of the session. */
   | 'outside'
-  /** The session did not find the message missing, or has received it already. */
+  /** The session did not identify the message as missing, or has already received it. */
   | 'unexpected'
 
 /** Passes an event to all listeners. */

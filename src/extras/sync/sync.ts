@@ -32,17 +32,24 @@ import { watchFrames } from './watched-frames.ts'
 
 const CALL_OPTIONS: readonly string[] = ['peer', 'from', 'to', 'signal', 'timeoutMs', 'onProgress']
 
-/** Options of {@link Sync.syncNow}. */
+/** Options for {@link Sync.syncNow}. */
 export interface SyncNowOptions extends CallOptions<SyncProgress> {
-  /** The id of the only peer to sync with. @default a random one, and another one if it fails */
+  /**
+   * The id of a specific peer to sync with. By default, a random peer is chosen, and another peer
+   * is tried if that one fails.
+   */
   readonly peer?: string | undefined
   /**
-   * Compare messages from this time on. If that is over an hour ago, one more round trip finds out how far back the peer goes.
+   * The start of the time range to compare (inclusive). Defaults to `rangeMs` before `to`.
    *
-   * @default `rangeMs` before `to`
+   * If this is more than an hour ago, the session makes an extra round trip to find out how far
+   * back the peer can compare.
    */
   readonly from?: TimeInput | undefined
-  /** Compare messages before this time. @default `jitterMs` ago */
+  /**
+   * The end of the time range to compare (exclusive). Defaults to `jitterMs` before the current
+   * time.
+   */
   readonly to?: TimeInput | undefined
 }
 
@@ -51,26 +58,38 @@ export interface Sync {
   /** The number of messages in the index, which covers at least the configured range. */
   readonly indexSize: number
   /**
-   * Runs one session now. A peer that sends too much, takes too long or breaks the protocol fails, and another one is tried.
+   * Runs a sync session immediately. If a peer sends too much data, takes too long or violates the
+   * protocol, another peer is tried.
    *
-   * @throws a {@link NoUsablePeerError} with a reason for each peer that was tried; with `peer`,
-   * the error of that peer
-   * @throws a {@link TimeoutError}, {@link ClosedError}, or the signal's own reason
+   * @throws a {@link NoUsablePeerError} if no peer succeeds, with the reason why each peer failed.
+   * If you pass the `peer` option, that peer's error is thrown instead.
+   * @throws a {@link TimeoutError} if the call times out
+   * @throws a {@link ClosedError} if this `Sync` is closed
+   * @throws the signal's reason if the call is aborted
    */
   syncNow(options?: SyncNowOptions): Promise<SyncResult>
-  /** Calls a listener for the events of all sessions, including sessions that peers start. Returns a function that removes the listener. */
+  /**
+   * Calls a listener with the events of all sessions, including sessions that peers initiate.
+   * Returns a function that removes the listener.
+   */
   onEvent(listener: (event: SyncProgress) => void): () => void
-  /** Ends all sessions with {@link ClosedError} and releases the node and the archive. Idempotent. */
+  /**
+   * Ends all sessions with a {@link ClosedError}, and stops using the light node and the archive.
+   * It is safe to call this more than once.
+   */
   close(): Promise<void>
 }
 
 /**
- * Keeps an archive in sync with peers (Waku Sync). It compares the messages of the last hour with those of a random peer
- * and transfers the differences both ways: now, after every reconnection, and every five minutes.
+ * Keeps an archive in sync with peers, using the Waku Sync protocol.
  *
- * @throws an {@link InvalidArgumentError} for an invalid option; the archive's error if it cannot
- * be read
- * @throws an {@link UnsupportedError} if your own libp2p is older than 3.0
+ * By default, it compares the last hour of messages with a random peer and transfers the missing
+ * messages in both directions. This happens on startup, after every reconnection, and every five
+ * minutes.
+ *
+ * @throws an {@link InvalidArgumentError} if an option is invalid
+ * @throws the archive's error if the archive cannot be read
+ * @throws an {@link UnsupportedError} if you supply your own libp2p and it is older than 3.0
  *
  * @example
  * ```ts
@@ -81,7 +100,7 @@ export interface Sync {
  * @see WAKU-STORE-SYNC
  */
 export function createSync(components: SyncComponents, options?: SyncOptions): Promise<Sync>
-/** @deprecated Pass `archive` with the components. */
+/** @deprecated Pass `archive` in the first argument instead. */
 export function createSync(components: DeprecatedSyncComponents, init: SyncInit): Promise<Sync>
 export async function createSync(
   given: SyncComponents | DeprecatedSyncComponents,

@@ -17,13 +17,15 @@ import { migrateMark, withCoverage } from './marks.ts'
 import type { Progress } from './progress.ts'
 import type { ResumeArchive, ResumeFollowOptions, ResumePage, ResumeStore } from './types.ts'
 
-/** @deprecated Use {@link ResumeOptions}. */
+/** @deprecated Use {@link ResumeOptions} instead. */
 export type ResumeInit = ResumeOptions
 
 /**
- * Components with an archive or a store client that was written for the first release.
+ * The dependencies of {@link createResume}, for an archive or store client that was written for the
+ * first release of this library.
  *
- * @deprecated Use {@link ResumeComponents}. Give the archive `getCoverage`, so that resume notices pruning.
+ * @deprecated Use {@link ResumeComponents} instead. Implement `getCoverage` in your archive, so
+ * that resume can detect when messages have been pruned.
  */
 export interface DeprecatedResumeComponents extends Omit<ResumeComponents, 'archive' | 'store'> {
   readonly archive: ResumeArchive

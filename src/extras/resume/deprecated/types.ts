@@ -11,19 +11,22 @@ import type { WalkStrategy } from '../../../store/walk/strategy.ts'
 import type { Archive } from '../../archive/archive.ts'
 import type { Locks } from '../../lib/locks.ts'
 
-/** @deprecated Use `TimeRange` of `waku-light/archive`. */
+/** @deprecated Use `TimeRange` from `waku-light/archive` instead. */
 export type HistoryGap = TimeRange
 
-/** @deprecated Resume uses the platform's Web Locks. */
+/** @deprecated No longer needed, because resume uses the platform's Web Locks API. */
 export type ResumeLocks = Locks
 
-/** @deprecated Use `ResumeComponents['archive']`, which has `getCoverage` instead of `getMark`. */
+/**
+ * @deprecated Use `ResumeComponents['archive']` instead, which replaces `getMark` with
+ * `getCoverage`.
+ */
 export type ResumeArchive = Pick<Archive, 'putMany' | 'has' | 'getMark' | 'walkKeys'>
 
-/** @deprecated Use `MessagePage` of `waku-light/store`. */
+/** @deprecated Use `MessagePage` from `waku-light/store` instead. */
 export type ResumePage = MessagePage & Partial<Pick<SourcesPage, 'sources'>>
 
-/** @deprecated Use `ResumeComponents['store']`. */
+/** @deprecated Use `ResumeComponents['store']` instead. */
 export interface ResumeStore {
   /** Reads history page by page. */
   queryPages(criteria: StoreCriteria, options: WalkOptions): AsyncIterable<ResumePage>
@@ -41,19 +44,19 @@ export interface ResumeStore {
   ): AsyncIterable<{ readonly messageHash: Uint8Array }>
 }
 
-/** @deprecated Count with `archive.onAdd`. */
+/** @deprecated Count messages with `archive.onAdd` instead. */
 export interface ResumeCounts {
-  /** Messages that nodes sent. */
+  /** The number of messages received from service nodes. */
   readonly fetched: number
-  /** Messages that are new in the archive. */
+  /** The number of new messages added to the archive. */
   readonly added: number
-  /** Bytes of the nodes' answers. */
+  /** The total size of the service nodes' responses, in bytes. */
   readonly bytes: number
-  /** Messages that a node listed, but did not deliver. */
+  /** The number of messages that a store node listed but did not deliver. */
   readonly missing: number
 }
 
-/** @deprecated Use `resume.state`. */
+/** @deprecated Use `resume.state` instead. */
 export interface ResumeDone extends ResumeCounts {
   readonly status: 'done'
   readonly resumedFrom: bigint
@@ -61,29 +64,35 @@ export interface ResumeDone extends ResumeCounts {
   /** Never set, because `run` fills all gaps. */
   readonly gap?: TimeRange
   readonly completeness: 'complete' | 'unverifiable'
-  /** True if the archive is complete up to a time that the clock has not reached. */
+  /**
+   * Whether the clock appears to have been set back: the archive is recorded as complete up to a
+   * time that is still in the future.
+   */
   readonly clockSetBack: boolean
   readonly sources?: SourcesPage['sources']
 }
 
-/** @deprecated `run` rejects instead. Only `fillGap` and `resume:ended` report this. */
+/**
+ * @deprecated `run` now rejects on failure. Only `fillGap` and the `resume:ended` event still
+ * report this result.
+ */
 export interface ResumeFailed extends ResumeCounts {
   readonly status: 'failed'
   readonly error: WakuLightError
 }
 
-/** @deprecated Never reported, because calls can run at the same time. */
+/** @deprecated This result is never reported, because calls can now run concurrently. */
 export interface ResumeBusy {
   readonly status: 'busy'
 }
 
-/** @deprecated Use `resume.state`. */
+/** @deprecated Use `resume.state` instead. */
 export type ResumeResult = ResumeDone | ResumeFailed | ResumeBusy
 
-/** @deprecated Use `resume.onStateChange`. */
+/** @deprecated Use `resume.onStateChange` instead. */
 export type ResumeStage = 'walk' | 'recheck' | 'gap' | 'tail'
 
-/** @deprecated Use `resume.onStateChange` and `archive.onAdd`. */
+/** @deprecated Use `resume.onStateChange` and `archive.onAdd` instead. */
 export type ResumeProgress =
   | ProgressEvent<'resume:started', TimeRange & { readonly gap?: TimeRange }>
   | ProgressEvent<
@@ -97,48 +106,54 @@ export type ResumeProgress =
   | ProgressEvent<'resume:peer-failed', { readonly peerId: string; readonly error: Error }>
   | ProgressEvent<'resume:ended', ResumeResult>
 
-/** Options of `Resume.follow`. */
+/** Options for {@link Resume.follow}. */
 export interface ResumeFollowOptions {
   readonly signal?: AbortSignal | undefined
-  /** @deprecated Use `resume.onStateChange`. */
+  /** @deprecated Use `resume.onStateChange` instead. */
   readonly onProgress?: ((event: ResumeProgress) => void) | undefined
-  /** @deprecated Give `createResume` a long `pollIntervalMs`. */
+  /** @deprecated Pass a large `pollIntervalMs` to `createResume` instead. */
   readonly tail?: boolean | undefined
-  /** @deprecated Use `pollIntervalMs` of `createResume`. */
+  /** @deprecated Use the `pollIntervalMs` option of `createResume` instead. */
   readonly intervalMs?: number | undefined
-  /** @deprecated Late messages are looked for every 30 minutes. */
+  /** @deprecated No longer needed, because resume checks for late messages every 30 minutes. */
   readonly recheckIntervalMs?: number | undefined
 }
 
-/** Earlier options of `createResume`. */
+/** Deprecated options for `createResume`. */
 export interface DeprecatedResumeOptions {
-  /** @deprecated Use `lateArrivalMs`. */
+  /** @deprecated Use `lateArrivalMs` instead. */
   readonly healingMs?: number | undefined
-  /** @deprecated Comparisons overlap by a minute. A smaller value has no effect. */
+  /**
+   * @deprecated Successive comparisons with the store overlap by one minute, so a smaller value has
+   * no effect.
+   */
   readonly overlapMs?: number | undefined
-  /** @deprecated Use `maxNodes`. */
+  /** @deprecated Use `maxNodes` instead. */
   readonly walker?: WalkStrategy<SourcesPage> | undefined
-  /** @deprecated Pages shrink by themselves when they are too large. */
+  /**
+   * @deprecated No longer needed, because the page size is reduced automatically when pages are too
+   * large.
+   */
   readonly pageLimit?: number | undefined
-  /** @deprecated Use `clock`. */
+  /** @deprecated Use `clock` instead. */
   readonly now?: (() => number) | undefined
-  /** @deprecated Replace `Math.random` in tests. */
+  /** @deprecated Mock `Math.random` in your tests instead. */
   readonly random?: (() => number) | undefined
-  /** @deprecated Use fake timers in tests. */
+  /** @deprecated Use fake timers in your tests instead. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
-  /** @deprecated Resume uses the platform's Web Locks. */
+  /** @deprecated No longer needed, because resume uses the platform's Web Locks API. */
   readonly locks?: Locks | undefined
 }
 
-/** Earlier methods of `Resume`. */
+/** Deprecated methods of `Resume`. */
 export interface DeprecatedResumeMethods {
-  /** @deprecated Gaps are filled automatically. For older messages, use `loadOlder`. */
+  /** @deprecated Gaps are now filled automatically. To fetch older messages, use `loadOlder`. */
   fillGap(
     gap: { readonly from: TimeInput; readonly to: TimeInput },
     options?: CallOptions<ResumeProgress>
   ): Promise<ResumeResult>
-  /** @deprecated Use `state.gaps`. */
+  /** @deprecated Use `state.gaps` instead. */
   gaps(options?: { readonly signal?: AbortSignal }): Promise<TimeRange[]>
-  /** @deprecated Use `state.checkedUntil`. */
+  /** @deprecated Use `state.checkedUntil` instead. */
   coveredUntil(options?: { readonly signal?: AbortSignal }): Promise<bigint | undefined>
 }

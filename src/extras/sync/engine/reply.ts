@@ -9,21 +9,30 @@ import {
 } from '../../../base/wire/sync-payload.ts'
 import type { SyncBounds, SyncIndex } from './sync-index.ts'
 
-/** Options for the replies of a session. */
+/** Options that control how a sync session replies to the peer. */
 export interface SyncReplyOptions {
-  /** List the items of a differing range if there are at most this many. */
+  /**
+   * The threshold for listing items. If a range differs from the peer's and has at most this many
+   * items, the reply lists them instead of splitting the range.
+   */
   readonly maxListedItems: number
-  /** Split a differing range into at most this many fingerprints. */
+  /**
+   * The maximum number of parts to split a range into when it differs from the peer's. Each part
+   * gets its own fingerprint.
+   */
   readonly maxParts: number
-  /** Once a reply exceeds this size, send one fingerprint for each remaining range and reconcile it in the next round. */
+  /**
+   * A soft limit on the size of a reply. Once a reply exceeds it, each remaining range is sent as a
+   * single fingerprint and reconciled in the next round.
+   */
   readonly maxReplyBytes: number
-  /** The largest number of differences in one payload. */
+  /** The maximum number of differences that a single payload may contain. */
   readonly maxDifferences: number
-  /** Tell the peer which messages it lacks, so that it can fetch them. */
+  /** Whether to tell the peer which messages it is missing, so that it can fetch them. */
   readonly tellAll: boolean
   /**
-   * Tell the peer which messages it lacks even if it marked its list as reconciled. Reference nodes since v0.40 accept only messages
-   * that were announced to them.
+   * Whether to tell the peer which messages it is missing even if it has marked its item list as
+   * reconciled. Since v0.40, logos-delivery accepts only messages that were announced to it.
    */
   readonly tellAgain: boolean
 }

@@ -15,45 +15,50 @@ import {
   KEY_WORDS
 } from './entries.ts'
 
-/** The topics of a message. */
+/** The pubsub topic and content topic of a message. */
 export interface SyncTopics {
   readonly pubsubTopic: string
   readonly contentTopic: string
 }
 
-/** Selects messages by topic. An empty list allows all topics. */
+/** Selects messages by topic. An empty list matches all topics. */
 export interface SyncFilter {
   readonly pubsubTopics: readonly string[]
   readonly contentTopics: readonly string[]
 }
 
-/** A range of ids: (`lower`, hash 0) inclusive to (`upper`, `upperHash` or hash 0) exclusive. */
+/**
+ * The bounds of a range of message ids. The range starts at the timestamp `lower` with an all-zero
+ * hash (inclusive), and ends at the timestamp `upper` with the hash `upperHash` (exclusive). If
+ * `upperHash` is omitted, an all-zero hash is used.
+ */
 export interface SyncBounds {
   readonly lower: bigint
   readonly upper: bigint
   readonly upperHash?: Uint8Array | undefined
 }
 
-/** The summary of a range. */
+/** The message count and fingerprint of a range. */
 export interface SyncSummary {
   readonly count: number
-  /** XOR of the message hashes, 32 bytes. */
+  /** The XOR of all message hashes in the range (32 bytes). */
   readonly fingerprint: Uint8Array<ArrayBuffer>
 }
 
-/** Options of {@link SyncIndex}. */
+/** Options for {@link SyncIndex}. */
 export interface SyncIndexInit {
-  /** The largest number of entries. @default 1000000 */
+  /** The maximum number of entries in the index. @default 1000000 */
   readonly maxEntries?: number
 }
 
 const LOWEST_HASH = /* @__PURE__ */ new Uint8Array(HASH_BYTES)
 
 /**
- * A sorted index of messages for Waku Sync: times, hashes and topics.
+ * A sorted index of message timestamps, hashes and topics for Waku Sync.
  *
- * Inserting and summarizing take logarithmic time. After insertions out of order, or after pruning, the next summary takes one
- * step more for every hundred entries. An entry takes 53 bytes if entries are inserted in order, at most 95 otherwise.
+ * `insert` and `summarize` take logarithmic time. After out-of-order insertions or pruning, the
+ * next `summarize` call takes one extra step per hundred entries. Each entry uses 53 bytes of
+ * memory if entries are inserted in order, and at most 95 bytes otherwise.
  *
  * @example
  * ```ts
@@ -75,7 +80,7 @@ export class SyncIndex {
     this.#maxEntries = maxEntries
   }
 
-  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  /** Prevents Vue from wrapping the index in a proxy, which cannot access private fields. */
   get [Symbol.toStringTag](): string {
     return 'SyncIndex'
   }
@@ -86,11 +91,11 @@ export class SyncIndex {
   }
 
   /**
-   * Adds a message. Do not add ephemeral ones: no peer stores them.
+   * Adds a message to the index. Do not add ephemeral messages, because peers never store them.
    *
-   * @returns false if the message is in the index already
-   * @throws an {@link InvalidArgumentError} if the time is negative or exceeds 63 bits, or the hash
-   * is not 32 bytes long
+   * @returns false if the message is already in the index
+   * @throws an {@link InvalidArgumentError} if the timestamp is negative or does not fit in 63
+   * bits, or if the hash is not 32 bytes long
    * @throws a {@link LimitExceededError} if the index is full
    */
   insert(id: SyncId, topics: SyncTopics): boolean {
@@ -107,15 +112,15 @@ export class SyncIndex {
     return isNew
   }
 
-  /** True if a message is in the index. */
+  /** Returns whether a message is in the index. */
   has({ timestamp, hash }: SyncId): boolean {
     return this.#entries.has(this.#toKey(timestamp, hash))
   }
 
   /**
-   * Removes all messages before a time.
+   * Removes all messages that are older than the given timestamp.
    *
-   * @returns how many were removed
+   * @returns the number of removed messages
    */
   prune(before: bigint): number {
     const count = this.rank(before)
@@ -126,18 +131,20 @@ export class SyncIndex {
     return count
   }
 
-  /** The number of messages before a time. */
+  /** Returns the number of messages that are older than the given timestamp. */
   rank(timestamp: bigint): number {
     return this.#sumBefore(timestamp)
   }
 
-  /** The time of the message at a rank, from 0 to `size` - 1. */
+  /**
+   * Returns the timestamp of the message at the given position in sort order, from 0 to `size - 1`.
+   */
   timeAt(rank: number): bigint {
     const [entry] = this.#entries.slice(rank, rank + 1)
     return toTime(entry as EntryRef)
   }
 
-  /** Counts the messages of a range and computes its fingerprint. */
+  /** Counts the messages in a range and computes the range's fingerprint. */
   summarize({ lower, upper, upperHash }: SyncBounds): SyncSummary {
     const sum = new Uint32Array(HASH_WORDS)
     const before = this.#sumBefore(lower, undefined, sum)
@@ -145,7 +152,9 @@ export class SyncIndex {
     return { count, fingerprint: toBytes(sum, 0) }
   }
 
-  /** Yields the messages of a range in order. Do not insert or prune while iterating. */
+  /**
+   * Yields the ids of the messages in a range, in order. Do not insert or prune while iterating.
+   */
   *entries({ lower, upper, upperHash }: SyncBounds): Generator<SyncId, void, undefined> {
     const to = this.#sumBefore(upper, upperHash)
     for (const entry of this.#entries.slice(this.rank(lower), to)) {
@@ -154,8 +163,9 @@ export class SyncIndex {
   }
 
   /**
-   * Returns an index of the messages that a filter allows: this one if it allows all of them, otherwise a copy of the allowed
-   * entries of the range.
+   * Returns an index of the messages that match a filter. If every message matches, this index
+   * itself is returned. Otherwise, the result is a new index that holds the matching entries within
+   * the given range.
    */
   select(filter: SyncFilter, { lower, upper }: SyncBounds): SyncIndex {
     const allowed = this.#topics.select(filter)

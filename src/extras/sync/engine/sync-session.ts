@@ -12,29 +12,36 @@ import { InvalidArgumentError, ProtocolViolationError } from '../../../errors.ts
 import { isSettled, MIN_FINGERPRINT_SPAN, Reply, type SyncReplyOptions } from './reply.ts'
 import { type SyncFilter, type SyncIndex, topicMatcher } from './sync-index.ts'
 
-/** A period of time: `timeStart` inclusive, `timeEnd` exclusive, in nanoseconds. */
+/** A time range from `timeStart` (inclusive) to `timeEnd` (exclusive), in nanoseconds. */
 export interface SyncWindow {
   readonly timeStart: bigint
   readonly timeEnd: bigint
 }
 
 /**
- * The payload layout of a session. Reference nodes read one of them: `shards` before v0.37, `topics` before v0.40, and `spec` since
- * then. This library answers in all three.
+ * The payload layout of a sync session. This library can respond in all three layouts, but each
+ * release of logos-delivery supports only one:
+ *
+ * - `shards`: before v0.37.
+ * - `topics`: v0.37 to v0.39.
+ * - `spec`: v0.40 and later.
  */
 export type SyncLayout = SyncPayload['scope']['layout']
 
-/** Options and limits of a session. */
+/** Options and limits for a sync session. */
 export interface SyncSessionOptions extends SyncReplyOptions, SyncPayloadLimits {
-  /** Fingerprints in the first payload. More of them save a round, and cost bytes if nothing differs. */
+  /**
+   * The number of fingerprints in the first payload. A higher number saves a round trip, but wastes
+   * bandwidth if there are no differences.
+   */
   readonly firstParts: number
-  /** The largest number of payloads that the peer may send. */
+  /** The maximum number of payloads that the peer may send. */
   readonly maxPayloads: number
-  /** The largest total size of the peer's payloads. */
+  /** The maximum total size of the payloads that the peer may send. */
   readonly maxReceivedBytes: number
 }
 
-/** Defaults of {@link SyncSession}. */
+/** The default options for {@link SyncSession}. */
 export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
   ...SYNC_PAYLOAD_LIMITS,
   maxListedItems: 12,
@@ -49,53 +56,82 @@ export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
 }
 
 /**
- * Options for a session with the reference node. It lists up to 100 items where this library would split further, so more and
- * smaller parts save bytes. It never fetches messages itself, so listing the messages that it lacks is useless.
+ * Session options tuned for the reference node (logos-delivery).
+ *
+ * The reference node lists up to 100 items in cases where this library would split a range further,
+ * so splitting ranges into more, smaller parts saves bandwidth. It also never fetches messages
+ * itself, so there is no point in telling it which messages it is missing.
  */
 export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
 
-/** Options of {@link SyncSession}. */
+/** Options for creating a {@link SyncSession}. */
 export interface SyncSessionInit {
-  /** Our messages. The session may miss messages that are added or pruned between two payloads. */
+  /**
+   * The index of local messages. If messages are added or pruned between payloads, the session may
+   * not notice them.
+   */
   readonly index: SyncIndex
-  /** The messages to reconcile. */
+  /** The topic filter that selects which messages to reconcile. */
   readonly filter: SyncFilter
   /**
-   * As initiator: the period to reconcile. As responder: ranges entirely outside of it are answered as if they were equal, all
-   * others from the whole index.
+   * The time range to reconcile.
+   *
+   * If the peer started the session, ranges that lie entirely outside this window are answered as
+   * if they had no differences. All other ranges are compared with the whole index.
    */
   readonly window: SyncWindow
-  /** The layout to open a session with. A responder uses the peer's layout. @default 'topics' */
+  /**
+   * The payload layout to use when initiating a session. A responder uses the peer's layout.
+   *
+   * @default 'topics'
+   */
   readonly layout?: SyncLayout
   readonly options?: Partial<SyncSessionOptions>
 }
 
 /**
- * The result of a session. `in-sync`: there was no difference. `reconciled`: all differences were found, and each was in the
- * `toSend` or `toFetch` of a step. `mismatch`: the peers have no topic in common, so nothing was compared.
+ * The outcome of a sync session.
+ *
+ * - `in-sync`: there were no differences.
+ * - `reconciled`: all differences were found, and each was reported in a step's `toSend` or
+ *   `toFetch`.
+ * - `mismatch`: the peers have no topic in common, so nothing was compared.
  */
 export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
 
 /** The result of processing one payload. */
 export interface SyncStep {
-  /** Present after a mismatch in the layout `spec`: the pubsub topics of the peer, the only ones with which it syncs. */
+  /**
+   * The peer's pubsub topics, which are the only topics that it will sync. Present after a mismatch
+   * in the `spec` layout.
+   */
   readonly peerTopics?: readonly string[]
-  /** The frame to write next. It may be empty. Absent: write nothing. */
+  /** The next frame to send to the peer, which may be empty. If this is absent, send nothing. */
   readonly reply?: Uint8Array<ArrayBuffer>
-  /** Messages that the peer lacks, according to this payload. */
+  /** The messages that the peer is missing, according to this payload. */
   readonly toSend: readonly SyncId[]
-  /** Messages that we lack, according to the peer. They may be outside of the filter, or not exist. */
+  /**
+   * The messages that are missing locally, according to the peer. They might not match the filter,
+   * or might not exist at all.
+   */
   readonly toFetch: readonly SyncId[]
-  /** Present if the session has ended. Close the stream after writing `reply`. */
+  /**
+   * The outcome of the session, present once the session has ended. When it is present, write
+   * `reply` and then close the stream.
+   */
   readonly outcome?: SyncOutcome
 }
 
 /**
- * One reconciliation session of Waku Sync, for either side. It does no I/O: pass it the peer's payloads and write its replies.
+ * A single Waku Sync reconciliation session, as either initiator or responder. It performs no I/O:
+ * you pass it the peer's payloads and send its replies.
  *
- * A session ends after at most `maxPayloads`. With a peer that follows the protocol, the number of payloads grows with the
- * logarithm of the number of messages. A fingerprint is an XOR, so a peer that can choose message hashes can make different
- * sets look equal: a session finds lost messages, but it proves nothing about a hostile peer.
+ * A session ends after at most `maxPayloads` payloads. If the peer follows the protocol, the number
+ * of payloads grows logarithmically with the number of messages.
+ *
+ * Fingerprints are XORs of message hashes, so a peer that can choose hashes can make different sets
+ * look equal. A session therefore finds lost messages, but offers no guarantees against a malicious
+ * peer.
  *
  * @example
  * ```ts
@@ -119,7 +155,11 @@ export class SyncSession {
   #outcome: SyncOutcome = 'in-sync'
   #hasEnded = false
 
-  /** @throws an {@link InvalidArgumentError} if the window is narrower than 8 ns */
+  /**
+   * Creates a sync session.
+   *
+   * @throws an {@link InvalidArgumentError} if the window is shorter than 8 ns
+   */
   constructor(init: SyncSessionInit) {
     const { pubsubTopics, contentTopics } = init.filter
     this.#init = {
@@ -133,7 +173,7 @@ export class SyncSession {
     }
   }
 
-  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  /** Prevents Vue from wrapping the session in a proxy, which cannot access private fields. */
   get [Symbol.toStringTag](): string {
     return 'SyncSession'
   }
@@ -157,13 +197,14 @@ export class SyncSession {
   }
 
   /**
-   * Processes a payload of the peer. If {@link SyncSession.open} was not called, the first payload starts the session as
-   * responder.
+   * Processes a payload from the peer. If you have not called {@link SyncSession.open}, the first
+   * payload starts the session in the responder role.
    *
-   * @throws an {@link InvalidMessageError} if the payload does not decode
-   * @throws a {@link ProtocolViolationError} with the detail `window` for a range outside of the
-   * window, `empty` for a first payload without ranges, `over` for a payload after the end
-   * @throws a {@link LimitExceededError} if the peer exceeds a limit of the options
+   * @throws an {@link InvalidMessageError} if the payload is malformed
+   * @throws a {@link ProtocolViolationError} if a range is outside the window (detail `window`),
+   * the first payload has no ranges (`empty`), or the session has already ended (`over`)
+   * @throws a {@link LimitExceededError} if the peer exceeds one of the limits in the session's
+   * options
    */
   process(bytes: Uint8Array): SyncStep {
     this.#count(bytes.length)
