@@ -8,19 +8,24 @@ import {
 import { assertArgument, messageOf, RlnError } from './errors.ts'
 import { toEpoch } from './values.ts'
 
-/** The message ids that one device may use. */
+/** The range of message ids that one device may use. */
 export interface MessageIdRange {
-  /** The lowest id, from 0. */
+  /** The lowest id in the range. Ids start at 0. */
   readonly first: number
-  /** The highest id, below the limit of the membership. */
+  /**
+   * The highest id in the range, inclusive. It must be less than the membership's message limit.
+   */
   readonly last: number
 }
 
-/** What is left of an epoch's messages. */
+/** The remaining message quota for an epoch. */
 export interface Quota {
-  /** How many proofs can still be made in this epoch. */
+  /** The number of proofs that can still be generated in this epoch. */
   readonly remaining: number
-  /** If none can: when that changes, in Unix milliseconds. */
+  /**
+   * The time at which proofs become available again, in milliseconds since the Unix epoch. Only set
+   * when `remaining` is 0.
+   */
   readonly waitUntilMs?: number | undefined
 }
 

@@ -11,10 +11,13 @@ import { untilAborted } from './until-aborted.ts'
 import { toCommitment } from './values.ts'
 
 /**
- * Opens a keystore, checks its membership, and warms up a worker that makes proofs. On a device that has not used the membership
- * before, messages wait for the next epoch.
+ * Creates a prover, which generates a rate limit proof for each message. This decrypts the
+ * keystore, checks its membership and warms up the worker that generates the proofs.
  *
- * @throws an {@link RlnError}, or the reason of `signal`
+ * On a device that hasn't used the membership before, messages wait until the next epoch.
+ *
+ * @throws an {@link RlnError} if the prover can't be created
+ * @throws the signal's reason if the call is aborted
  */
 export async function createProver(options: ProverOptions): Promise<Prover> {
   assertOptions(options)

@@ -1,4 +1,7 @@
-/** What went wrong. waku-light-rln/README.md#errors says what to do about each code. */
+/**
+ * The error codes of {@link RlnError}. See `waku-light-rln/README.md#errors` for how to handle each
+ * code.
+ */
 export type RlnErrorCode =
   | 'ERR_RLN_ARGUMENT'
   | 'ERR_RLN_KEYSTORE'
@@ -14,12 +17,15 @@ export type RlnErrorCode =
   | 'ERR_RLN_UNSUPPORTED'
   | 'ERR_RLN_CLOSED'
 
-/** An error of this package. */
+/** An error thrown by `waku-light-rln`. */
 export class RlnError extends Error {
   override readonly name = 'RlnError'
-  /** What went wrong. */
+  /** Identifies the kind of error. */
   readonly code: RlnErrorCode
-  /** With `ERR_RLN_NO_QUOTA`: when there are message ids again, in Unix milliseconds. */
+  /**
+   * The time at which message ids become available again, in milliseconds since the Unix epoch. Set
+   * when the code is `ERR_RLN_NO_QUOTA`.
+   */
   readonly waitUntilMs: number | undefined
 
   constructor(
@@ -33,7 +39,10 @@ export class RlnError extends Error {
   }
 }
 
-/** Checks whether an error comes from this package, and has the given code if there is one. */
+/**
+ * Checks whether an error was thrown by `waku-light-rln`. If you pass `code`, the error must also
+ * have that code.
+ */
 export function isRlnError(error: unknown, code?: RlnErrorCode): error is RlnError {
   const found = error as Partial<RlnError> | undefined
   return found?.name === 'RlnError' && (code === undefined || found.code === code)

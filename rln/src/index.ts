@@ -1,5 +1,6 @@
 /**
- * `waku-light-rln`: makes the rate limit proofs that The Waku Network wants with each message.
+ * `waku-light-rln`: generates the rate limit proofs that The Waku Network requires for every
+ * message.
  *
  * @packageDocumentation
  */

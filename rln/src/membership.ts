@@ -2,23 +2,29 @@ import { isRlnError, RlnError } from './errors.ts'
 import { untilAborted } from './until-aborted.ts'
 import { TREE_DEPTH, toRoot } from './values.ts'
 
-/** A member's place in the tree of all members. */
+/** A member's entry in the Merkle tree of all members. */
 export interface Membership {
-  /** The messages that it may send in an epoch. */
+  /** The number of messages that the member may send per epoch. */
   readonly limit: number
-  /** The position of its leaf. */
+  /** The index of the member's leaf in the tree. */
   readonly index: number
-  /** The 20 siblings, from the leaf up. */
+  /** The member's Merkle path: the 20 sibling hashes, ordered from the leaf up to the root. */
   readonly path: readonly bigint[]
-  /** When the membership expires, in Unix milliseconds. It can still send until it is erased. */
+  /**
+   * When the membership expires, in milliseconds since the Unix epoch. An expired membership keeps
+   * working until someone erases it from the contract.
+   */
   readonly expiresAtMs?: number | undefined
 }
 
-/** Where memberships come from. The prover caches the answers. */
+/** Provides membership data to the prover, which caches the results. */
 export interface MembershipSource {
-  /** Resolves with undefined for a stranger. */
+  /**
+   * Looks up a membership by its identity commitment. Resolves with `undefined` if the commitment
+   * doesn't belong to a member.
+   */
   getMembership(commitment: bigint, signal: AbortSignal): Promise<Membership | undefined>
-  /** Lists the roots that nodes accept, newest first. */
+  /** Returns the Merkle roots that service nodes accept, newest first. */
   getRoots(signal: AbortSignal): Promise<readonly bigint[]>
 }
 

@@ -2,42 +2,67 @@ import type { MessageIdRange } from './counter.ts'
 import { assertArgument } from './errors.ts'
 import type { MembershipSource } from './membership.ts'
 
-/** What the prover is doing. `ready` follows the warm-up and each proof. Later versions may add new kinds. */
+/**
+ * A progress event that reports the prover's current step. The `ready` step is reported after the
+ * warm-up and after each proof. Future versions may add new steps.
+ */
 export type ProverProgress =
   | { readonly step: 'keystore' | 'membership' | 'warming-up' | 'proving' | 'ready' }
   | { readonly step: 'loading'; readonly loadedBytes: number; readonly totalBytes: number }
 
-/** Options of {@link createProver}. */
+/** Options for {@link createProver}. */
 export interface ProverOptions {
-  /** The content of logos-delivery's keystore file: text, bytes, a `File` or parsed JSON. */
+  /**
+   * The contents of a logos-delivery keystore file, as a string, bytes, a `File` or parsed JSON.
+   */
   readonly keystore: string | object
-  /** The password of the keystore. */
+  /** The password that decrypts the keystore. */
   readonly password: string
-  /** The folder that the command `waku-light-rln` wrote: a URL, or in Node also a path. */
+  /**
+   * The URL of the folder that holds the prover's files, as written by the `waku-light-rln`
+   * command. In Node.js, you can also pass a path.
+   */
   readonly files: string | URL
   /**
-   * An HTTP(S) JSON-RPC endpoint of the chain that the keystore names.
+   * An HTTP(S) JSON-RPC endpoint for the blockchain specified in the keystore.
    *
-   * Its provider learns which member you are when the prover fetches its Merkle path: at the start, after others have registered, and when
-   * the membership expires. Otherwise the prover asks only for the roots: before a message, at most every 30 s, and after a refusal.
-   * During an outage, it uses the path that it has until a node refuses it.
+   * The endpoint's provider learns which member you are whenever the prover fetches your Merkle
+   * path. This happens at startup, after other members have registered, and when the membership
+   * expires. Otherwise the prover only requests the Merkle roots: before a message (at most once
+   * every 30 s), and after a service node rejects a proof.
+   *
+   * If the endpoint is down, the prover keeps using its cached path until a service node rejects
+   * it.
    */
   readonly rpcUrl?: string | URL | undefined
-  /** Another source of memberships, instead of `rpcUrl`. */
+  /** A custom source of membership data, to use instead of `rpcUrl`. */
   readonly membership?: MembershipSource | undefined
-  /** Chooses a membership if the keystore has several. */
+  /** The tree index of the membership to use, if the keystore holds several memberships. */
   readonly treeIndex?: number | undefined
-  /** The ids of this device. **Devices and origins that share a keystore need ranges that do not overlap.** All ids by default. */
+  /**
+   * The range of message ids that this device may use. Defaults to all of the membership's ids.
+   *
+   * **Devices and origins that share a keystore must use ranges that don't overlap.**
+   */
   readonly messageIds?: MessageIdRange | undefined
-  /** The length of the network's epoch; 600 by default. */
+  /** The length of the network's epoch, in seconds. @default 600 */
   readonly epochSeconds?: number | undefined
-  /** In Node, the file with the used ids; `.waku-light-rln/counters.sqlite` in the home folder by default. */
+  /**
+   * The file in which the prover records used message ids. Only used in Node.js. Defaults to
+   * `.waku-light-rln/counters.sqlite` in the user's home directory.
+   */
   readonly counterFile?: string | undefined
-  /** Leaves the membership and the files for the first message, so that an app can start offline. Only the tab that sends then runs a worker. */
+  /**
+   * If true, the prover doesn't check the membership or load its files until the first message is
+   * sent, so your app can start offline. As a result, only the tab that sends messages runs a
+   * worker.
+   */
   readonly lazy?: boolean | undefined
-  /** Called with each step, also for later proofs. */
+  /**
+   * Called at each step, both while the prover is being created and when it generates proofs later.
+   */
   readonly onProgress?: ((progress: ProverProgress) => void) | undefined
-  /** Aborts the creation. */
+  /** Aborts the `createProver` call. */
   readonly signal?: AbortSignal | undefined
 }
 

@@ -14,9 +14,12 @@ import {
   toSignal
 } from './values.ts'
 
-/** Pass it as the option `proof` of a push, an outbox or a channel. */
+/** Generates rate limit proofs. Pass it as the `proof` option of a push, an outbox or a channel. */
 export interface Prover {
-  /** Makes the proof of a message. Each call uses up one message id, also if it replaces a proof that a node has refused. */
+  /**
+   * Generates the proof for a message. Each call uses up one message id, even when it replaces a
+   * proof that a service node rejected.
+   */
   (
     message: ProvedMessage,
     pubsubTopic?: string,
@@ -25,14 +28,17 @@ export interface Prover {
       readonly isRenewal?: boolean | undefined
     }
   ): Promise<Uint8Array<ArrayBuffer>>
-  /** Does the slow work, and says how long to wait if there is no quota. waku-light calls it before it sets a timestamp. */
+  /**
+   * Does the slow preparation for a proof and, if the quota is used up, reports how long to wait.
+   * waku-light calls this method before it sets a message's timestamp.
+   */
   prepare(context?: {
     readonly signal?: AbortSignal | undefined
     readonly nowMs?: number | undefined
   }): Promise<{ readonly waitUntilMs: number } | undefined>
-  /** Tells what all tabs together have left in this epoch. */
+  /** Returns the remaining quota for the current epoch. The quota is shared by all tabs. */
   quota(nowMs?: number): Promise<Quota>
-  /** Ends the worker, and rejects pending and later calls. */
+  /** Stops the worker. Pending calls and any later calls are rejected. */
   close(): void
 }
 

@@ -8,11 +8,14 @@ import { fromLittleEndian, ORDER, toLittleEndian } from './field.ts'
 
 /** The fields of a message that a proof covers. */
 export interface ProvedMessage {
-  /** The payload as it is sent, so after encryption. */
+  /** The payload exactly as it is sent, after any encryption. */
   readonly payload: Uint8Array
   /** The content topic. */
   readonly contentTopic: string
-  /** Unix nanoseconds. A message without a timestamp is refused. */
+  /**
+   * The message's timestamp, in nanoseconds since the Unix epoch. The prover rejects messages
+   * without a timestamp.
+   */
   readonly timestamp?: bigint | undefined
 }
 

@@ -4,13 +4,19 @@ import { assertNetworkConfig } from 'waku-light/message'
 import type { Network } from 'waku-light/networks'
 import { warn } from './unsupported.ts'
 
-/** What `defaultBootstrap: true` stands for. */
+/** The settings that `createLightNode` uses when it is called with `defaultBootstrap: true`. */
 export interface DefaultBootstrap {
-  /** Multiaddrs or `wss://` URLs. @default the nodes that the network lists */
+  /**
+   * The addresses of the service nodes to use, as multiaddrs or `wss://` URLs. Defaults to the
+   * nodes that the network lists for discovery.
+   */
   readonly serviceNodes?: readonly string[] | undefined
-  /** Replaces the caller's `networkConfig`. Needs `serviceNodes`, unless it has a `discovery`. @default The Waku Network */
+  /**
+   * The network to use, which overrides any `networkConfig` passed to `createLightNode`. If the
+   * network has no `discovery`, you must also set `serviceNodes`. Defaults to The Waku Network.
+   */
   readonly network?: Network | undefined
-  /** Creates the rate limit proof of each message that is sent to this network. */
+  /** The prover that generates a rate limit proof for each message sent to this network. */
   readonly proof?: RateLimitProver | undefined
 }
 
@@ -27,14 +33,18 @@ export function getShared(): Shared {
 }
 
 /**
- * Sets the nodes and the prover for every later `createLightNode({ defaultBootstrap: true })`, whichever library calls it.
+ * Sets the service nodes and the prover for all subsequent calls to
+ * `createLightNode({ defaultBootstrap: true })`, including calls made by libraries.
  *
- * @throws an {@link InvalidArgumentError} for a wrong or unknown field. A slip must not send
- * messages to the public network
+ * @throws an {@link InvalidArgumentError} if a field is invalid or unknown, so that a typo can't
+ * send your messages to the public network
  *
  * @example
  * ```ts
- * setDefaultBootstrap({ serviceNodes: ['wss://node.example'], network: { clusterId: 66, shards: [0] } })
+ * setDefaultBootstrap({
+ *   serviceNodes: ['wss://node.example'],
+ *   network: { clusterId: 66, shards: [0] }
+ * })
  * ```
  */
 export function setDefaultBootstrap(bootstrap: DefaultBootstrap): void {

@@ -7,7 +7,7 @@ import type {
   ThisOrThat
 } from '@waku/interfaces'
 
-/** A failure of `lightPush.send`. */
+/** Describes a failure reported by `lightPush.send`. */
 export interface Failure {
   error: ProtocolError | LightPushError
   peerId?: IWaku['peerId']
@@ -19,12 +19,12 @@ export interface SDKProtocolResult {
   failures: Failure[]
 }
 
-/** The result at one node. */
+/** The result of a request to a single service node. */
 export type CoreProtocolResult = ThisOrThat<'success', IWaku['peerId'], 'failure', Failure>
 
 type Options = boolean | AddEventListenerOptions
 
-/** Takes the name of an event as text, instead of a member of `WakuEvent`. */
+/** Overloads that accept an event name as a string literal instead of a `WakuEvent` member. */
 interface ListenByName {
   (
     type: 'waku:connection',

@@ -23,7 +23,10 @@ interface Entry {
   subscription?: ReceiverSubscription | undefined
 }
 
-/** `node.filter`. Its subscriptions also deliver what they have missed. */
+/**
+ * The filter client, available as `node.filter`. Its subscriptions deliver live messages, and also
+ * catch up on messages that they missed.
+ */
 export class Filter implements IFilter {
   readonly multicodec: string = FILTER_SUBSCRIBE_PROTOCOL
   readonly [Symbol.toStringTag]: string = 'Filter'
@@ -36,12 +39,12 @@ export class Filter implements IFilter {
     this.#getSession = getSession
   }
 
-  /** Starts the subscriptions that were made before the node was started. */
+  /** Starts any subscriptions that were created before the light node was started. */
   async start(): Promise<void> {
     await this.#open([...this.#entries.keys()])
   }
 
-  /** Suspends all subscriptions until the next start. */
+  /** Suspends all subscriptions until the next call to `start()`. */
   async stop(): Promise<void> {
     this.carryOver()
     this.suspend()
@@ -61,10 +64,15 @@ export class Filter implements IFilter {
   }
 
   /**
-   * Subscribes. A decoder that is subscribed already gets the new callback. After a restart, a call that repeats an earlier one
-   * replaces its subscription: some apps count on keeping theirs, and others subscribe anew.
+   * Subscribes to the decoders' topics. If a decoder is already subscribed, its callback is
+   * replaced.
    *
-   * @returns false if no node pushes the messages yet. The subscription stays, and keeps trying
+   * Subscriptions survive a restart of the light node. If you repeat an earlier `subscribe` call
+   * after a restart, the new subscription replaces the old one, so your app works whether or not it
+   * resubscribes.
+   *
+   * @returns false if no service node is delivering the messages yet. In that case, the
+   * subscription stays active and keeps retrying.
    */
   async subscribe<T extends IDecodedMessage>(
     decoders: IDecoder<T> | IDecoder<T>[],
@@ -83,7 +91,12 @@ export class Filter implements IFilter {
     return await this.areLive(list)
   }
 
-  /** Ends the subscriptions of these decoders. Returns false if their shard has none, or if a topic ends and no node is there to be told. */
+  /**
+   * Ends the subscriptions of the given decoders.
+   *
+   * @returns false if there were no subscriptions on the decoders' shard, or if a content topic's
+   * last subscription ended while no service node was available to notify
+   */
   async unsubscribe<T extends IDecodedMessage>(
     decoders: IDecoder<T> | IDecoder<T>[]
   ): Promise<boolean> {

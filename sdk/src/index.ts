@@ -1,5 +1,5 @@
 /**
- * `waku-light-sdk`: the API of `@waku/sdk` 0.0.36, on top of waku-light.
+ * `waku-light-sdk`: the API of `@waku/sdk` 0.0.36, implemented on top of waku-light.
  *
  * @packageDocumentation
  */
@@ -35,7 +35,10 @@ export const createLibp2pAndUpdateOptions = /* @__PURE__ */ unsupported(
   OWN_LIBP2P
 )
 
-/** The SDK's values. Its own object has no literal types, so TypeScript does not accept them in `addEventListener`. */
+/**
+ * The names of the `ReliableChannel` events. The values are the same as in `@waku/sdk`, but have
+ * literal types here so that TypeScript accepts them in `addEventListener`.
+ */
 export const ReliableChannelEvent = {
   SendingMessage: 'sending-message',
   MessageSent: 'message-sent',

@@ -10,7 +10,7 @@ import { reword } from './reword.ts'
 import type { GetSession } from './session.ts'
 import { OWN_LIBP2P, unsupported, warnUnsupported } from './unsupported.ts'
 
-/** A peer id or an address, of any version of libp2p. */
+/** A peer id or an address, from any version of libp2p. */
 type Target = Parameters<IWaku['dial']>[0]
 
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
@@ -20,7 +20,10 @@ const PING_TIMEOUT_MS = 10_000
 const HANG_UP_MS = 5_000
 const LAST_HANG_UP_MS = 1_000
 
-/** `node.libp2p`: the part of libp2p that apps use. Unlike the light node behind it, it exists before `start()` and after `stop()`. */
+/**
+ * The subset of the libp2p API that apps use, available as `node.libp2p`. Unlike the underlying
+ * light node, it also exists before `start()` and after `stop()`.
+ */
 export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
   readonly peerId: PeerId
   readonly services = { ping: { ping: (target: Target): Promise<number> => this.#ping(target) } }
@@ -64,7 +67,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
     return (this.#node?.connectedPeers ?? []).map((peerId) => peerIdFromString(peerId))
   }
 
-  /** A light node does not listen. */
+  /** Always returns an empty array, because a light node doesn't listen for connections. */
   getMultiaddrs(): never[] {
     return []
   }
@@ -94,7 +97,10 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
     return this.getConnections(peerIdFromString(peerId))[0] ?? notKnown()
   }
 
-  /** Disconnects a node. As in `@waku/sdk`, it is dialed again after a while if more connections are needed. */
+  /**
+   * Disconnects from a service node. As in `@waku/sdk`, the light node reconnects to it after a
+   * delay if more connections are needed.
+   */
   async hangUp(target: Target): Promise<void> {
     const text = toText(target)
     const known = this.#known
@@ -127,7 +133,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
     super.addEventListener(...args)
   }
 
-  /** Shows this light node from now on, and turns its changes into libp2p's events. */
+  /** Attaches this view to a light node, and emits that node's state changes as libp2p events. */
   attach(node: LightNode): void {
     const discovered = new Set<string>()
     const opened = new WeakSet<Connection>()

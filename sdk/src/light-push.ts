@@ -31,7 +31,7 @@ const NODE_LIMITS = [153_600, MAX_WIRE_BYTES]
 /** What relay adds to a message, besides its pubsub topic. */
 const RELAY_BYTES = 10
 
-/** `node.lightPush`. */
+/** The light push client, which publishes messages. Available as `node.lightPush`. */
 export class LightPush implements ILightPush {
   readonly multicodec: string[] = [LIGHT_PUSH_3_PROTOCOL, LIGHT_PUSH_2_PROTOCOL]
   readonly [Symbol.toStringTag]: string = 'LightPush'
@@ -46,13 +46,16 @@ export class LightPush implements ILightPush {
     this.#settings = settings
   }
 
-  /** Does nothing, because nothing runs in the background. */
+  /** Does nothing, because this client has no background tasks. */
   start(): void {}
 
-  /** See {@link LightPush.start}. */
+  /** Does nothing, like {@link LightPush.start}. */
   stop(): void {}
 
-  /** Publishes a message. All retries happen before it resolves, so the result is final. */
+  /**
+   * Publishes a message. The promise only resolves after all retries have finished, so the result
+   * is final.
+   */
   async send(
     encoder: IEncoder,
     message: IMessage,

@@ -17,7 +17,7 @@ import { encodeProto, toProto } from './proto.ts'
 import { refuse } from './routing.ts'
 import { warn } from './unsupported.ts'
 
-/** A message that was received. */
+/** A received message. */
 export class DecodedMessage implements IDecodedMessage {
   pubsubTopic: string
   contentTopic: string
@@ -47,7 +47,7 @@ export class DecodedMessage implements IDecodedMessage {
   }
 }
 
-/** What encoders and decoders have in common. */
+/** The base class of encoders and decoders. */
 class Topic {
   contentTopic: string
   routingInfo: IRoutingInfo
@@ -62,7 +62,7 @@ class Topic {
   }
 }
 
-/** Makes unencrypted messages of one content topic. */
+/** Encodes unencrypted messages for one content topic. */
 export class Encoder extends Topic implements IEncoder {
   ephemeral: boolean
   metaSetter?: IMetaSetter | undefined
@@ -90,13 +90,16 @@ export class Encoder extends Topic implements IEncoder {
   }
 }
 
-/** Reads unencrypted messages of one content topic. */
+/** Decodes unencrypted messages for one content topic. */
 export class Decoder extends Topic implements IDecoder<IDecodedMessage> {
   async fromWireToProtoObj(bytes: Uint8Array): Promise<IProtoMessage | undefined> {
     return toProto({ ephemeral: false, ...decodeWakuMessage(bytes) })
   }
 
-  /** Returns undefined for an encrypted message. */
+  /**
+   * Converts a protobuf message object to a decoded message. Resolves with `undefined` if the
+   * message is encrypted.
+   */
   async fromProtoObj(
     pubsubTopic: string,
     proto: IProtoMessage
@@ -105,13 +108,13 @@ export class Decoder extends Topic implements IDecoder<IDecodedMessage> {
   }
 }
 
-/** Creates an {@link Encoder} without a node. */
+/** Creates an {@link Encoder} without requiring a light node. */
 export function createEncoder(options: EncoderOptions): Encoder {
   const { contentTopic, ephemeral, routingInfo, metaSetter } = options
   return new Encoder(contentTopic, ephemeral, routingInfo, metaSetter)
 }
 
-/** Creates a {@link Decoder} without a node. */
+/** Creates a {@link Decoder} without requiring a light node. */
 export function createDecoder(contentTopic: string, routingInfo: IRoutingInfo): Decoder {
   return new Decoder(contentTopic, routingInfo)
 }

@@ -22,25 +22,28 @@ type Modules =
   | 'connectionEncrypters'
   | 'services'
 
-/** Options for libp2p. An app's modules are for version 2, and the types that are installed may be those of version 3. */
+/**
+ * Options for libp2p. The module options are loosely typed, because an app's modules are written
+ * for libp2p v2, while the installed types may be for v3.
+ */
 export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> & Partial<Record<Modules, any>> // eslint-disable-line @typescript-eslint/no-explicit-any
 
-/** Options of {@link createLightNode}. */
+/** Options for {@link createLightNode}. */
 export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> &
   Pick<LightNodeOptions, 'websocketsOnly'> & { libp2p?: CreateLibp2pOptions }
 
-/** The SDK's options in our terms. */
+/** The `@waku/sdk` options, converted to waku-light settings. */
 export interface Settings {
   readonly node: LightNodeOptions & { readonly serviceNodes: readonly string[] }
   readonly sharding: Sharding
-  /** Factories of libp2p's discovery modules. */
+  /** Factory functions for libp2p peer discovery modules. */
   readonly peerDiscovery: readonly unknown[]
   readonly storePeers: readonly string[]
-  /** How many nodes to keep connected. */
+  /** The number of service nodes to stay connected to. */
   readonly peerCount: number
-  /** How many nodes to send to. */
+  /** The number of service nodes to send each message to. */
   readonly pushCount: number
-  /** How many nodes to subscribe at. */
+  /** The number of service nodes to use for each subscription. */
   readonly filterCount: number
   readonly lightPush: NonNullable<SdkOptions['lightPush']>
   readonly proof: RateLimitProver | undefined

@@ -18,7 +18,10 @@ interface SyncStatus {
 declare module '../dist/original/sdk/dist/reliable_channel/reliable_channel.js' {
   // eslint-disable-next-line @typescript-eslint/no-unused-vars -- must match the class
   interface ReliableChannel<T> {
-    /** Came after 0.0.36. It prints a warning, and never has an event. */
+    /**
+     * A stub for the `syncStatus` property, which was added to `@waku/sdk` after 0.0.36. Reading it
+     * prints a warning, and the returned object never fires any events.
+     */
     readonly syncStatus: SyncStatus
   }
 }
@@ -57,7 +60,11 @@ ReliableChannel.create = async (node, channelId, senderId, encoder, decoder, opt
   return await create(node, channelId, senderId, encoder, decoder, options)
 }
 
-/** A constant, because a bundler may skip a file that only passes on an export. */
+/**
+ * The original `ReliableChannel` class from `@waku/sdk`.
+ *
+ * It is exported as a constant because bundlers may skip a file that only re-exports a value.
+ */
 const Channel = ReliableChannel
 type Channel<T extends IDecodedMessage> = ReliableChannel<T>
 

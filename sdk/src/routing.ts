@@ -3,12 +3,15 @@ import type { AutoSharding, IRoutingInfo, NetworkConfig } from '@waku/interfaces
 import { InvalidArgumentError } from 'waku-light/errors'
 import { formatPubsubTopic, type Shard } from 'waku-light/message'
 
-/** The app's `networkConfig`, or what stands for the network of `setDefaultBootstrap`. */
+/**
+ * The sharding configuration, taken from the app's `networkConfig` or from the network passed to
+ * `setDefaultBootstrap`.
+ */
 export interface Sharding {
   readonly networkConfig: NetworkConfig
-  /** The ids of the shards. @default 0, 1, 2 and so on */
+  /** The shard ids. Defaults to consecutive ids starting at 0. */
   readonly shards?: readonly number[] | undefined
-  /** The shard of a static network that has only one. */
+  /** The shard id, if the network uses static sharding and has only one shard. */
   readonly onlyShard?: number | undefined
 }
 

@@ -11,10 +11,13 @@ import type { Settings } from './options.ts'
 const REDIAL_MS = 30_000
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Waits for a running `start()` or `stop()`. Rejects with {@link ClosedError} if the node is not started. */
+/**
+ * Returns the current session, after waiting for any pending `start()` or `stop()` call. Rejects
+ * with a {@link ClosedError} if the light node isn't started.
+ */
 export type GetSession = () => Promise<Session>
 
-/** A light node and its clients, from `start()` to `stop()`. */
+/** Holds a light node and its clients between `start()` and `stop()`. */
 export class Session {
   readonly node: LightNode
   readonly lightPush: ReturnType<typeof createPusher>
@@ -51,22 +54,25 @@ export class Session {
     this.#keepConnected().catch(() => {}) // Only closing ends it.
   }
 
-  /** Aborted when the session is closed. */
+  /** A signal that is aborted when the session is closed. */
   get signal(): AbortSignal {
     return this.#closing.signal
   }
 
-  /** True if a usable node is known, or may still be found. */
+  /** Whether a usable service node is known or may still be discovered. */
   get mayConnect(): boolean {
     return this.node.state.status !== 'incompatible' || this.#settings.peerDiscovery.length > 0
   }
 
-  /** True if a connected node offers the service. */
+  /** Returns whether any connected service node offers the given service. */
   offers(service: Service): boolean {
     return this.node.state.services.includes(service)
   }
 
-  /** True if too few nodes are connected, or if none of them offers one of these services. */
+  /**
+   * Returns whether more connections are needed, either because too few service nodes are connected
+   * or because none of them offers one of the given services.
+   */
   needs(services: readonly Service[] = []): boolean {
     return (
       this.node.connectedPeers.length < this.#settings.peerCount ||
@@ -75,9 +81,10 @@ export class Session {
   }
 
   /**
-   * Waits until a change of the nodes makes a condition true, or the time is up.
+   * Waits until `isMet` returns true or the timeout expires. The condition is checked again
+   * whenever the state of the service nodes changes.
    *
-   * @throws a {@link ClosedError}
+   * @throws a {@link ClosedError} if the session is closed
    */
   async until(isMet: () => boolean, timeoutMs: number): Promise<void> {
     const { signal } = this
@@ -99,7 +106,10 @@ export class Session {
     signal.throwIfAborted()
   }
 
-  /** Like `node.ready`, but also waits for nodes that the app or its discovery has yet to add. */
+  /**
+   * Waits until a service is available. Unlike `node.ready`, it also waits for service nodes that
+   * the app or peer discovery hasn't added yet.
+   */
   async ready(service: Service, timeoutMs: number): Promise<void> {
     const { node } = this
     const endMs = performance.now() + timeoutMs

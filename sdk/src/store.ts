@@ -18,7 +18,10 @@ import type { GetSession, Session } from './session.ts'
 import { warn } from './unsupported.ts'
 
 type Query = Partial<QueryRequestParams>
-/** Returns true to end the query. It still gets the rest of the page. */
+/**
+ * A callback that receives each message of a query. Return `true` to end the query after the
+ * current page; the callback is still called for the rest of that page.
+ */
 type Visitor<T> = (message: T) => Promise<void | boolean> | boolean | void
 
 const DEFAULT_PAGE = 20
@@ -26,7 +29,10 @@ const MAX_PAGE = 100
 const HASH_BYTES = 32
 const NO_PEERS = 'No peers available to query'
 
-/** `node.store`. A query continues at another node if one fails, and throws if it cannot be completed. */
+/**
+ * The store client, available as `node.store`. If a store node fails during a query, the query
+ * continues on another node. A query that can't be completed throws.
+ */
 export class Store implements IStore {
   readonly multicodec: string = STORE_QUERY_3_PROTOCOL
   readonly [Symbol.toStringTag]: string = 'Store'
@@ -36,12 +42,18 @@ export class Store implements IStore {
     this.#getSession = getSession
   }
 
-  /** Returns the hash of a message. It is a cursor at every node that has the message. */
+  /**
+   * Creates a pagination cursor for a message. The cursor is the message's hash, so it works on any
+   * store node that has the message.
+   */
   createCursor(message: IDecodedMessage): StoreCursor {
     return hashes.get(message) ?? message.hash ?? messageHash(message.pubsubTopic, message)
   }
 
-  /** Yields pages, each with its oldest message first. A message that cannot be decoded is undefined. */
+  /**
+   * Runs a query and yields the results page by page, with each page sorted oldest first. The
+   * promise for a message that can't be decoded resolves with `undefined`.
+   */
   queryGenerator<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     options: Query = {}
@@ -125,7 +137,10 @@ export class Store implements IStore {
     }
   }
 
-  /** Calls back with one message after the other, and waits for each call. */
+  /**
+   * Runs a query and calls `callback` for each message in order, awaiting each call before making
+   * the next.
+   */
   async queryWithOrderedCallback<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     callback: Visitor<T>,
@@ -142,7 +157,10 @@ export class Store implements IStore {
     }
   }
 
-  /** Calls back with all messages of a page at once, while they are decoded. */
+  /**
+   * Runs a query and calls `callback` with a promise for each message. All calls for a page are
+   * made at once, without waiting for the messages to be decoded.
+   */
   async queryWithPromiseCallback<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     callback: Visitor<Promise<T | undefined>>,

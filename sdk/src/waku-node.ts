@@ -43,7 +43,7 @@ const CONNECTED_WAIT_MS = 10_000
 /**
  * Creates a light node with the API of `@waku/sdk`, and starts it unless `autoStart` is false.
  *
- * @throws an {@link InvalidArgumentError} for invalid options
+ * @throws an {@link InvalidArgumentError} if an option is invalid
  */
 export async function createLightNode(options?: CreateNodeOptions): Promise<LightNode> {
   const settings = toSettings(options ?? {})
@@ -57,7 +57,7 @@ export async function createLightNode(options?: CreateNodeOptions): Promise<Ligh
   return node
 }
 
-/** The same as `waku.waitForPeers`. */
+/** Waits for service nodes that support the given protocols. Equivalent to `waku.waitForPeers`. */
 export async function waitForRemotePeer(
   waku: IWaku,
   protocols?: Protocols[],
@@ -66,7 +66,7 @@ export async function waitForRemotePeer(
   await waku.waitForPeers(protocols, timeoutMs)
 }
 
-/** What {@link createLightNode} creates. */
+/** The light node returned by {@link createLightNode}. */
 export class WakuNode implements LightNode {
   readonly [Symbol.toStringTag]: string = 'WakuNode'
   readonly events: LightNode['events'] = new TypedEventEmitter<IWakuEvents>()
@@ -124,7 +124,7 @@ export class WakuNode implements LightNode {
     await this.filter.start()
   }
 
-  /** Ends all connections. The node can be started again, and then resumes its subscriptions. */
+  /** Closes all connections. If you start the light node again, its subscriptions resume. */
   async stop(): Promise<void> {
     this.filter.carryOver() // at once, because an app may subscribe anew without waiting
     await this.#change(async () => {
@@ -137,7 +137,10 @@ export class WakuNode implements LightNode {
     })
   }
 
-  /** Connects to a node, and keeps it among the nodes in use. Requests open their own streams, so this one is closed after 10 s. */
+  /**
+   * Connects to a service node and adds it to the nodes in use. The returned stream is closed after
+   * 10 s, because requests open their own streams.
+   */
   async dial(...[peer, protocols]: Parameters<IWaku['dial']>): ReturnType<IWaku['dial']> {
     const clients = { store: this.store, lightpush: this.lightPush, filter: this.filter }
     const codecs = Object.entries(clients).flatMap(([name, { multicodec }]) =>
@@ -161,7 +164,10 @@ export class WakuNode implements LightNode {
     return stream
   }
 
-  /** Disconnects a node. As in `@waku/sdk`, it may be dialed again later, unless it is deleted from `libp2p.peerStore`. */
+  /**
+   * Disconnects from a service node. As in `@waku/sdk`, the light node may reconnect to it later
+   * unless you delete it from `libp2p.peerStore`.
+   */
   async hangUp(...[peer]: Parameters<IWaku['hangUp']>): Promise<boolean> {
     return await this.#view.hangUp(peer).then(
       () => true,
@@ -170,10 +176,14 @@ export class WakuNode implements LightNode {
   }
 
   /**
-   * Waits until each of the services is offered. As in `@waku/sdk`, it always resolves if a node is connected at the call, whatever that
-   * offers. It then waits only for the services that are named, and for 10 s at most.
+   * Waits until each of the given protocols is supported by a connected service node.
    *
-   * @throws a {@link NoUsablePeerError} at the timeout, with a reason for each node in `failures`
+   * As in `@waku/sdk`, if a service node is already connected when you call this method, the
+   * promise always resolves, regardless of which protocols that node supports. In that case, the
+   * method only waits for protocols that you specify explicitly, and for at most 10 s.
+   *
+   * @throws a {@link NoUsablePeerError} if the timeout expires. Its `failures` lists the reason for
+   * each service node.
    */
   async waitForPeers(protocols?: Protocols[], timeoutMs?: number): Promise<void> {
     const session = await this.#getSession().catch((error) => {

@@ -2,17 +2,20 @@
 import type { TimeRange } from 'waku-light/archive'
 import type { SourceState, StoreClient, StoreProgress } from 'waku-light/store'
 
-/** Earlier names of options. */
+/** Deprecated names for service node options. */
 export interface DeprecatedOptions {
-  /** @deprecated Use `database`. */
+  /** @deprecated Use `database` instead. */
   readonly databaseFile?: string
-  /** @deprecated Use `handshakeTimeoutMs`. This one limits only the exchange of metadata. */
+  /**
+   * @deprecated Use `handshakeTimeoutMs` instead. `metadataTimeoutMs` only limits the metadata
+   * exchange.
+   */
   readonly metadataTimeoutMs?: number
 }
 
-/** Earlier names of the options of resume. */
+/** Deprecated names for the `resume` options. */
 export interface DeprecatedResumeOptions {
-  /** @deprecated Use `intervalMs`. */
+  /** @deprecated Use `intervalMs` instead. */
   readonly markIntervalMs?: number
 }
 
@@ -68,25 +71,63 @@ export function withDeprecatedDefaults<T extends Defaults>(defaults: T): T & Dep
   return defaults as T & DeprecatedDefaults
 }
 
-/** Earlier fields of `resumed`. Use `status` and `added`, or the node's metrics. Times are in nanoseconds. */
+/**
+ * Deprecated fields of the `resumed` result. Use `status` and `added`, or the service node's
+ * metrics, instead. All times are in nanoseconds.
+ */
 export interface DeprecatedResumed {
-  /** @deprecated No replacement. The time from which messages were fetched. */
+  /**
+   * The start of the time range for which messages were fetched.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly resumedFrom: bigint
-  /** @deprecated No replacement. The time at which the last query for new messages began. */
+  /**
+   * The time at which the last query for new messages started.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly resumedTo: bigint
-  /** @deprecated No replacement. The part of the absence that is older than `resume.windowMs`. */
+  /**
+   * The part of the downtime that wasn't fetched because it is older than `resume.windowMs`.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly gap?: TimeRange
-  /** @deprecated No replacement. Whether the peers confirmed the end of their history. */
+  /**
+   * Whether the peers confirmed that the end of their history was reached.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly completeness: 'complete' | 'unverifiable'
-  /** @deprecated No replacement. Whether the database was complete until a time in the future. */
+  /**
+   * Whether the clock appears to have been set back, because the database was marked as complete up
+   * to a time in the future.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly clockSetBack: boolean
-  /** @deprecated Always absent, because the node reads from one peer at a time. */
+  /**
+   * @deprecated This field is never set, because the service node reads from one peer at a time.
+   */
   readonly sources?: readonly SourceState[]
-  /** @deprecated Messages that peers sent. Use `added`. */
+  /**
+   * The number of messages received from peers.
+   *
+   * @deprecated Use `added` instead.
+   */
   readonly fetched: number
-  /** @deprecated No replacement. Bytes of the peers' answers. */
+  /**
+   * The total size of the peers' responses, in bytes.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly bytes: number
-  /** @deprecated No replacement. Messages that a peer listed, but did not deliver. */
+  /**
+   * The number of messages that a peer listed but didn't deliver.
+   *
+   * @deprecated There is no replacement.
+   */
   readonly missing: number
 }
 

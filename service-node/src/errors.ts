@@ -1,14 +1,14 @@
-/** Codes of {@link ServiceNodeError}. */
+/** The error codes of {@link ServiceNodeError}. */
 export type ServiceNodeErrorCode =
   | 'ERR_DATABASE_IN_USE'
   | 'ERR_DATABASE'
   | 'ERR_KEY_FILE'
   | 'ERR_LISTEN'
 
-/** The service node could not start, or its archive failed. */
+/** Thrown when the service node can't start or its database fails. */
 export class ServiceNodeError extends Error {
   override readonly name = 'ServiceNodeError'
-  /** Identifies the kind of error. Does not change between releases. */
+  /** Identifies the kind of error. Codes are stable across releases. */
   readonly code: ServiceNodeErrorCode
 
   constructor(code: ServiceNodeErrorCode, message: string, options?: { cause?: unknown }) {

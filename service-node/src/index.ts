@@ -1,6 +1,6 @@
 /**
- * A Waku service node to embed: relay, light push, store and filter for development, tests and your
- * own app's users.
+ * An embeddable Waku service node. It provides relay, light push, store and filter, and is intended
+ * for development, testing and serving your own app's users.
  *
  * @packageDocumentation
  */

@@ -15,202 +15,261 @@ import type { TimeLimit } from './limits/link.ts'
 import type { RateLimits } from './limits/rate-limiter.ts'
 import type { Logger } from './logger.ts'
 
-/** Options of {@link createServiceNode}. All are optional. */
+/** Options for {@link createServiceNode}. All of them are optional. */
 export interface ServiceNodeOptions extends DeprecatedOptions {
   /**
-   * Multiaddrs to listen on.
-   *
-   * @default a free port on localhost for tcp, ws and, if there is a certificate, wss
+   * The multiaddrs to listen on. By default, the service node listens on free localhost ports for
+   * TCP, WebSocket and, if there is a certificate, secure WebSocket.
    */
   readonly listen?: readonly string[]
-  /** @default 0 */
+  /** The id of the cluster (Waku network) to join. @default 0 */
   readonly clusterId?: number
-  /** Ids of the shards to serve. @default all shards of `shardCount`, or `[0]` without it */
+  /**
+   * The ids of the shards to serve. Defaults to all shards if `shardCount` is set, and to `[0]`
+   * otherwise.
+   */
   readonly shards?: readonly number[]
-  /** Number of shards in the network. Turns on autosharding, so that light push requests may omit the pubsub topic. */
+  /**
+   * The number of shards in the network. Setting it enables automatic sharding, which lets light
+   * push requests omit the pubsub topic.
+   */
   readonly shardCount?: number
   /**
-   * Path of the SQLite file for the archive, or the URL of a PostgreSQL database that several nodes can share.
-   *
-   * @default in memory
+   * Where to store messages: either the path to an SQLite file, or the URL of a PostgreSQL
+   * database, which several service nodes can share. By default, messages are kept in memory.
    */
   readonly database?: string
-  /** Multiaddrs or websocket URLs of peers to stay connected to. `applications`, `requireContentTopics`, `authorize` and `budget` do not restrict them. */
+  /**
+   * The multiaddrs or WebSocket URLs of peers to stay connected to. These peers are exempt from the
+   * `applications`, `requireContentTopics`, `authorize` and `budget` restrictions.
+   */
   readonly peers?: readonly string[]
   /**
-   * Serve only the content topics of these applications: `my-app` allows `/my-app/1/lobby/json` and `/0/my-app/2/files/bin`.
-   * Malformed topics are refused. Messages of other applications that are already in the database stay there, but clients cannot find them.
+   * Restricts the service node to the content topics of these applications. For example, `my-app`
+   * allows `/my-app/1/lobby/json` and `/0/my-app/2/files/bin`. By default, all applications are
+   * served.
    *
-   * Named `peers` may relay other applications. The node passes those messages on to its other peers, but does not archive them.
-   * Resume and sync download those that relay has missed, and drop them. The node remembers the last 250,000 until it stops, so
-   * that it does not download them again.
+   * When this option is set, malformed topics are refused. Any messages from other applications
+   * that are already in the database stay there, but are hidden from clients.
    *
-   * @default all
+   * The nodes listed in `peers` may still relay messages from other applications. This node
+   * forwards those messages to its other peers, but doesn't store them. If relay missed any of
+   * them, resume and sync download them and then discard them. To avoid downloading them again, the
+   * node remembers the last 250,000 discarded messages until it stops.
    */
   readonly applications?: readonly string[]
   /**
-   * Web pages that may connect, such as `https://app.example`. This stops only browsers: other programs can send any origin, or none.
+   * The origins of the web pages that are allowed to connect, such as `https://app.example`. By
+   * default, all origins are allowed.
    *
-   * @default all
+   * This only restricts browsers, because other programs can send any origin, or none at all.
    */
   readonly origins?: readonly string[]
   /**
-   * Refuse store queries that name neither content topics nor message hashes, so that nobody can list all conversations.
+   * If true, the service node refuses store queries that specify neither content topics nor message
+   * hashes, so that nobody can list all conversations.
    *
    * @default false
    */
   readonly requireContentTopics?: boolean
   /**
-   * Decides whether a client may push, query or subscribe. It is called for each content topic of each request, and one refused topic
-   * refuses the whole request with status 403.
+   * Decides whether a client may push, query or subscribe. By default, all requests are allowed.
    *
-   * A look-up by hash names no topic, so it is called for the topic of each message found. Messages that the client may not read are
-   * left out, and the look-up is refused if none remain.
+   * The callback is called for each content topic in each request. If it refuses any topic, the
+   * whole request is refused with status 403.
    *
-   * Before the node pushes to a subscriber, it asks again if the last answer is over ten seconds old. On a refusal, it ends all
-   * subscriptions of that client and closes the connection.
+   * A lookup by hash doesn't specify a topic, so the callback is called for the topic of each
+   * message that is found. Messages that the client may not read are omitted, and the lookup is
+   * refused if none remain.
    *
-   * Up to 2048 calls can wait at a time, and 256 for one address. Further requests get status 429.
+   * Before delivering a message to a subscriber, the service node calls the callback again if its
+   * last result is more than ten seconds old. If the callback refuses, the node ends all of that
+   * client's subscriptions and closes the connection.
    *
-   * @default everybody may
+   * Up to 2048 calls can be pending at once, and up to 256 per IP address. Additional requests get
+   * status 429.
    */
   readonly authorize?: Authorize
   /**
-   * Decides by a message's content whether the node accepts it, for example to refuse spam. The node
-   * calls it for each push that `authorize` admits, but not for messages from other nodes.
+   * Decides whether to accept a message based on its content, for example to reject spam. By
+   * default, all messages are accepted.
    *
-   * Return `false` to refuse the message with status 400. The client reports it as `failed`. A
-   * message that the node has already stored is acknowledged, whatever the function returns.
+   * The service node calls this function for each push that `authorize` allows, but not for
+   * messages from other service nodes. Return `false` to reject the message with status 400, which
+   * the client reports as `failed`. A message that the node has already stored is acknowledged
+   * regardless of what the function returns.
    *
-   * Up to 2048 calls can wait at a time, and 256 for one address. Further pushes get status 429.
-   *
-   * @default accepts all messages
+   * Up to 2048 calls can be pending at once, and up to 256 per IP address. Additional pushes get
+   * status 429.
    */
   readonly validate?: Validate
   /**
-   * How much each address may push. Only new messages count, so a client can always repeat a push.
+   * Limits how much each IP address may publish. Only new messages count towards the budget, so a
+   * client can always retry a push. By default, there is no limit.
    *
-   * Ephemeral messages have a separate budget of the same size. On top of it, an address may send one of 1 kB each second for each
-   * connection that `maxConnectionsPerAddress` allows.
-   *
-   * @default no limit
+   * Ephemeral messages have a separate budget of the same size. On top of that budget, an address
+   * may send one 1 kB ephemeral message per second for each connection that
+   * `maxConnectionsPerAddress` allows.
    */
   readonly budget?: Budget
   /**
-   * Requests above a limit count in `waku_requests_total{status="rate-limited"}`.
+   * The rate limits for each protocol. Requests that exceed a limit are counted in the
+   * `waku_requests_total{status="rate-limited"}` metric.
    *
-   * @default each second: 5000 pushes, 2000 of them from one address; 2000 store queries from each address; 100 filter requests from each
-   * peer, and 1000 from each address
+   * The defaults are:
+   *
+   * - `lightPush`: 5000 pushes per second in total, and 2000 per second per IP address
+   * - `store`: 2000 queries per second per IP address
+   * - `filter`: 100 requests per second per peer, and 1000 per second per IP address
    */
   readonly rateLimits?: {
     readonly lightPush?: RateLimits
     readonly store?: RateLimits
     readonly filter?: RateLimits
   }
-  /** A limit of 0 is refused if the database has messages. @default {@link DEFAULT_OPTIONS} */
+  /**
+   * How long messages are kept. Defaults to the limits in {@link DEFAULT_OPTIONS}. A limit of 0 is
+   * rejected if the database already contains messages.
+   */
   readonly retention?: Partial<Retention>
-  /** Largest message in bytes, in the encoding of the reference node. @default 153600 */
+  /**
+   * The maximum size of a message in bytes, as encoded by the reference node, logos-delivery.
+   *
+   * @default 153600
+   */
   readonly maxMessageBytes?: number
-  /** Number of messages in a page if the store query does not specify it. @default 20 */
+  /**
+   * The number of messages per page when a store query doesn't specify a page size.
+   *
+   * @default 20
+   */
   readonly defaultPageLimit?: number
-  /** Largest number of messages in a page. @default 100 */
+  /** The maximum number of messages per page. @default 100 */
   readonly maxPageLimit?: number
-  /** Largest total size of the messages in a page, in bytes. @default 4000000 */
+  /** The maximum total size of the messages in a page, in bytes. @default 4000000 */
   readonly maxPageBytes?: number
-  /** Limits of the filter service. */
+  /** Limits for the filter service. */
   readonly filter?: FilterOptions
-  /** Accept pushes even if there is no relay peer. */
+  /** If true, the service node accepts pushes even when it has no relay peer. */
   readonly standalone?: boolean
-  /** The node's private key. @default the key in `keyFile`, or a new key without it */
+  /**
+   * The service node's private key. Defaults to the key in `keyFile`, or to a newly generated key
+   * if `keyFile` isn't set.
+   */
   readonly privateKey?: PrivateKey
-  /** File with the private key. Created if it does not exist. It may also contain the `--nodekey` of logos-delivery, in hex. */
+  /**
+   * The path to the file that holds the private key. The file is created if it doesn't exist. You
+   * can also use a file that contains a hex-encoded logos-delivery `--nodekey`.
+   */
   readonly keyFile?: string
-  /** Certificate and private key for `/tls/ws` addresses, as PEM text. The key must not have a passphrase. */
+  /**
+   * The certificate and private key for `/tls/ws` addresses, as PEM strings. The key must not have
+   * a passphrase.
+   */
   readonly tls?: { readonly cert: string; readonly key: string }
-  /** Host and port for `GET /health` and `GET /metrics`. Without this option, they are not served. */
+  /**
+   * The host and port on which to serve `GET /health` and `GET /metrics`. If you omit this option,
+   * these endpoints are disabled.
+   */
   readonly admin?: { readonly host?: string; readonly port: number }
   /**
-   * Sync the archive with connected peers that support sync. `true` uses the defaults of {@link SyncOptions}.
+   * Whether to sync stored messages with connected peers that support the sync protocol. Pass
+   * `true` to use the default {@link SyncOptions}.
    *
    * @default false
    */
   readonly sync?: boolean | SyncOptions
   /**
-   * Fetch messages that were relayed while this node was down or had no peer. `true` uses the defaults of {@link ResumeOptions}.
-   * The node asks only `peers` and those of `connect()`. If there are none, an unrestricted node asks all its peers.
+   * Whether to fetch the messages that were relayed while this service node was down or had no
+   * peers. Pass `true` to use the default {@link ResumeOptions}. Defaults to `true` if `database`
+   * is set, and to `false` otherwise.
    *
-   * @default true with a `database`, otherwise false
+   * The node only queries the peers listed in `peers` or added with `connect()`. If there are no
+   * such peers, a node without access restrictions queries all its peers.
    */
   readonly resume?: boolean | ResumeOptions
-  /** Clients that may be connected at a time. @default 5000 */
+  /** The maximum number of clients that can be connected at once. @default 5000 */
   readonly maxConnections?: number
-  /** Clients that may be connected at a time from one IPv4 address, or from one IPv6 network (/64). @default 100 */
+  /**
+   * The maximum number of clients that can be connected at once from a single IPv4 address or IPv6
+   * /64 network.
+   *
+   * @default 100
+   */
   readonly maxConnectionsPerAddress?: number
   /**
-   * IP addresses or subnets of reverse proxies in front of this node. For their connections, the node reads the client's address
-   * from the `X-Forwarded-For` header.
+   * The IP addresses or subnets of the reverse proxies in front of this service node. For
+   * connections from these proxies, the node reads the client's address from the `X-Forwarded-For`
+   * header.
    */
   readonly trustedProxies?: readonly string[]
   /**
-   * Largest number of concurrent requests on one connection. Further ones count in `waku_requests_total{status="too-many-streams"}`.
+   * The maximum number of concurrent requests per connection. Requests over this limit are counted
+   * in the `waku_requests_total{status="too-many-streams"}` metric.
    *
    * @default 256
    */
   readonly maxStreams?: number
   /**
-   * Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. They
-   * count in `waku_requests_total{status="unread"}`, like those that exceed `requestTimeoutMs`.
+   * The maximum total size of the responses that clients haven't read yet, in bytes. Defaults to
+   * 256 MiB.
    *
-   * @default 256 MiB
+   * Above this limit, the oldest responses are dropped. Dropped responses are counted in the
+   * `waku_requests_total{status="unread"}` metric, as are responses that exceed `requestTimeoutMs`.
    */
   readonly maxUnreadBytes?: number
   /**
-   * What the buffers of all clients may hold together, in bytes: unfinished frames and requests, open streams, and unsent data of
-   * sockets. Above it, the address that holds most loses a connection.
+   * The maximum combined size of all clients' buffers, in bytes. This covers incomplete frames and
+   * requests, open streams and unsent socket data. Above this limit, the service node closes a
+   * connection from the IP address with the most buffered data.
    *
-   * @default 64 MiB, or 1.5 × `maxStreams` × `maxMessageBytes` if that is more
+   * Defaults to 64 MiB or 1.5 × `maxStreams` × `maxMessageBytes`, whichever is larger.
    */
   readonly maxIncomingBytes?: number
   /**
-   * Time limit for a client to read the response to a request, counted from the start of the request, in milliseconds.
+   * How long a client has to read a response, measured from the start of the request, in
+   * milliseconds.
    *
-   * @default 30000, and more for a client that is slow but keeps up 3 kB/s
+   * Defaults to 30 s, which is extended for a slow client as long as it sustains 3 kB/s.
    */
   readonly requestTimeoutMs?: number
   /**
-   * Time limit for each step of a new connection: websocket, encryption, and the exchange of metadata; in milliseconds.
-   * Connections that exceed it count in `waku_connections_closed_total{limit="handshake"}`.
+   * The timeout for each step of setting up a connection (WebSocket handshake, encryption and
+   * metadata exchange), in milliseconds. Connections that time out are counted in the
+   * `waku_connections_closed_total{limit="handshake"}` metric.
    *
-   * @default 30000, and more for metadata that waits behind other data on a slow link
+   * Defaults to 30 s, which is extended if the metadata is queued behind other data on a slow
+   * connection.
    */
   readonly handshakeTimeoutMs?: number
   /**
-   * Connections end when the client has not answered for this long, in milliseconds. They count in
-   * `waku_connections_closed_total{limit="idle"}`.
+   * How long a client can be unresponsive before its connection is closed, in milliseconds. The
+   * same timeout applies to relay peers. Connections that time out are counted in the
+   * `waku_connections_closed_total{limit="idle"}` metric.
    *
-   * The default pings every 60 s and waits 20 s. If the link carried data, the node notices its death up to 90 s later. With mplex,
-   * which acknowledges nothing, that can take 23 minutes. The same limit holds for relay peers.
-   *
-   * @default 80000, and more for an answer that waits behind other data on a slow link
+   * Defaults to 80 s: the service node sends a ping every 60 s and waits 20 s for the response. The
+   * default timeout is extended if the response is queued behind other data on a slow connection.
+   * So if a connection dies with data in transit, the node can take up to 90 s longer to notice, or
+   * up to 23 minutes with mplex, which doesn't acknowledge data.
    */
   readonly idleTimeoutMs?: number
-  /** The node's clock, for tests. */
+  /** Overrides the service node's clock. Intended for tests. */
   readonly now?: Clock
   /**
-   * Receives the node's log. Without a logger, the node logs nothing.
+   * The logger that the service node writes to. Without a logger, the node logs nothing.
    *
-   * The logger gets the details first and the message second, so `pino()` and `console` work as
-   * they are. For a logger that expects the message first, swap the two arguments, as in
-   * `warn: (details, message) => log.warn(message, details)`. A light node's logger has the
-   * opposite order.
+   * Each method is called with the details first and the message second, so `pino()` and `console`
+   * work as they are. For a logger that expects the message first, swap the two arguments, as in
+   * `warn: (details, message) => log.warn(message, details)`. Note that a light node's logger takes
+   * its arguments in the opposite order.
    */
   readonly logger?: Logger
 }
 
-/** Options of sync. */
+/** Options for syncing stored messages with peers. */
 export interface SyncOptions {
   /**
-   * Time between sync sessions, in milliseconds. Each session is with a random peer.
+   * The interval between sync sessions, in milliseconds. Each session uses a randomly chosen peer.
    *
    * @default 300000
    */
@@ -222,30 +281,33 @@ export interface SyncOptions {
    */
   readonly rangeMs?: number
   /**
-   * Leave out messages newer than this, in milliseconds, because they may still arrive by relay.
+   * The minimum age of the messages to sync, in milliseconds. Newer messages are skipped, because
+   * they may still arrive by relay.
    *
    * @default 20000
    */
   readonly jitterMs?: number
 }
 
-/** Options of resume. */
+/** Options for resume, which fetches the messages that the service node missed. */
 export interface ResumeOptions extends DeprecatedResumeOptions {
   /**
-   * How much of the newest history to keep complete, in milliseconds; never more than `retention` keeps.
+   * How far back to fetch missed messages, in milliseconds. The window never extends beyond what
+   * `retention` keeps. Defaults to 6 hours.
    *
-   * @default 21600000 (6 hours)
+   * @default 21600000
    */
   readonly windowMs?: number
   /**
-   * Time between two comparisons of the newest messages with a peer, in milliseconds. Relay can lose messages.
+   * How often the service node compares its newest messages with a peer's, in milliseconds. This
+   * recovers messages that relay lost.
    *
    * @default 60000
    */
   readonly intervalMs?: number
 }
 
-/** Defaults of {@link ServiceNodeOptions}. */
+/** The default values for {@link ServiceNodeOptions}. */
 export const DEFAULT_OPTIONS = withDeprecatedDefaults({
   clusterId: 0,
   database: ':memory:',

@@ -1,12 +1,16 @@
 import type { ServiceNodeOptions } from './options.ts'
 
 /**
- * Runs the program `waku-light-service-node` with options that have no flag, such as `authorize`. The flags, the log and the handling
- * of signals are those of the program. Like it, this prints an error and sets `process.exitCode` instead of rejecting.
+ * Runs the `waku-light-service-node` command from a script, so you can pass options that have no
+ * flag, such as `authorize`.
  *
- * @param args - the flags
- * @param options - are added to the flags, and win where both set a value
- * @returns when the node has stopped or could not start. Then close whatever else keeps your program running
+ * Flags, logging and signal handling work as they do on the command line. On failure, the function
+ * prints the error and sets `process.exitCode` instead of rejecting.
+ *
+ * @param args - the command-line flags
+ * @param options - additional options, which take precedence over the flags
+ * @returns a promise that resolves when the service node has stopped or failed to start. At that
+ * point, close anything else that keeps your process running.
  * @example
  * ```ts
  * await runCommand(process.argv.slice(2), { authorize: ({ action }) => action !== 'push' })

@@ -15,40 +15,48 @@ import { RunningNode } from './running-node.ts'
 /** A running service node. */
 export interface ServiceNode {
   readonly peerId: string
-  /** The addresses that the node listens on, with its peer id. */
+  /** The addresses that the service node listens on, each including its peer id. */
   readonly multiaddrs: readonly string[]
   readonly pubsubTopics: readonly string[]
-  /** The URL of `GET /health` and `GET /metrics`. */
+  /** The base URL of the `GET /health` and `GET /metrics` endpoints. */
   readonly adminUrl?: string
-  /** The number of peers that relay a pubsub topic with this node. */
+  /** Returns the number of relay peers that this service node has for a pubsub topic. */
   relayPeerCount(pubsubTopic: string): number
-  /** The number of messages in the archive. */
+  /** Returns the number of stored messages. */
   messageCount(): number
   /**
-   * Removes messages from the node's database for good. The node won't store them again, whoever
-   * sends them. Other databases and clients keep their copies.
+   * Permanently removes messages from the service node's database. The node won't store them again,
+   * no matter who sends them. Other databases and clients keep their copies.
    *
    * Unlike the `remove` command, this method removes a topic's messages without confirmation. Pass
-   * `dryRun` to count them first. If it fails halfway, call it again to remove the rest.
+   * `dryRun` to count them first. If the call fails partway through, call it again to remove the
+   * rest.
    *
-   * @throws An {@link InvalidArgumentError} if an argument is invalid. Nothing is removed then.
-   * @throws A {@link ServiceNodeError} if the database fails.
-   * @throws A {@link ClosedError} if the node is closed before the removal ends.
+   * @throws an {@link InvalidArgumentError} if an argument is invalid, in which case nothing is
+   * removed
+   * @throws a {@link ServiceNodeError} if the database fails
+   * @throws a {@link ClosedError} if the node is closed before the removal finishes
    * @example
    * ```ts
-   * await serviceNode.remove({ contentTopic: '/my-app/1/lobby/json', since: new Date('2027-01-03') })
+   * await serviceNode.remove({
+   *   contentTopic: '/my-app/1/lobby/json',
+   *   since: new Date('2027-01-03')
+   * })
    * ```
    */
   remove(target: RemoveTarget, options?: RemoveOptions): Promise<RemoveResult>
   /**
-   * The result of the first resume, which fetches the messages that were relayed while the node was down. Never rejects. Later results
-   * are in the log and the metrics.
+   * Resolves with the result of the first resume, in which the service node fetches the messages
+   * that were relayed while it was down. The promise never rejects. Later results are reported in
+   * the log and the metrics.
    */
   readonly resumed: Promise<Resumed>
   /**
-   * Replaces the certificate of `tls`, for example because it was renewed. Open connections stay.
+   * Replaces the certificate set by the `tls` option, for example after a renewal. Existing
+   * connections stay open.
    *
-   * @throws if certificate and key do not match; the old certificate stays in use
+   * @throws an error if the certificate and the key don't match, in which case the old certificate
+   * stays in use
    */
   setCertificate(tls: { readonly cert: string; readonly key: string }): void
   /**
@@ -58,21 +66,23 @@ export interface ServiceNode {
    */
   limitArchivePages(maxPages: number): void
   /**
-   * Dials a peer and checks its cluster.
+   * Connects to a peer and checks that it is in the same cluster.
    *
-   * @throws a {@link ClusterMismatchError}, or {@link ConnectionError} if the peer does not report
-   * its cluster
+   * @throws a {@link ClusterMismatchError} if the peer is in a different cluster
+   * @throws a {@link ConnectionError} if the peer doesn't report its cluster
    */
   connect(address: string): Promise<void>
-  /** Stops serving and releases everything. Idempotent. */
+  /**
+   * Stops the service node and releases all its resources. It is safe to call this more than once.
+   */
   close(): Promise<void>
 }
 
 /**
  * Starts a service node.
  *
- * @throws an {@link InvalidArgumentError} naming the invalid option
- * @throws a {@link ServiceNodeError} if the archive, the key file or an address cannot be used
+ * @throws an {@link InvalidArgumentError} if an option is invalid. The error identifies the option.
+ * @throws a {@link ServiceNodeError} if the database, the key file or an address can't be used
  * @example
  * ```ts
  * const node = await createServiceNode({ clusterId: 42, shards: [0], standalone: true })

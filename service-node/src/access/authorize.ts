@@ -1,21 +1,37 @@
 import { type CallResult, Calls } from './calls.ts'
 import { Outages } from './outages.ts'
 
-/** What a client wants to do. */
+/** Describes a client's request. It is passed to the `authorize` callback. */
 export interface AccessRequest {
-  /** The client's peer id. The handshake has proved that the client has its key. */
+  /**
+   * The client's peer id. The connection handshake has verified that the client holds the matching
+   * private key.
+   */
   readonly peerId: string
-  /** The client's IP address. Behind one of `trustedProxies`, it is the address that the proxy reports. */
+  /**
+   * The client's IP address. If the client connects through one of the `trustedProxies`, this is
+   * the address that the proxy reports.
+   */
   readonly address: string
-  /** `push` sends a message, `query` reads stored messages, and `subscribe` receives new ones. */
+  /**
+   * The requested action: `push` publishes a message, `query` reads stored messages, and
+   * `subscribe` receives live messages.
+   */
   readonly action: 'push' | 'query' | 'subscribe'
-  /** Undefined only for a query without content topics. If you admit it, you are also asked about each topic that it finds. */
+  /**
+   * The content topic that the client wants to access. It is only `undefined` for a query without
+   * content topics. If you allow such a query, `authorize` is also called for each topic that the
+   * query finds.
+   */
   readonly contentTopic: string | undefined
 }
 
 /**
- * Decides what a client may do. Only `true` admits it. After an error, or no answer within three seconds, the client is told to try
- * again. If that goes on for a minute, it is refused.
+ * A callback that decides whether to allow a client's request. Return `true` to allow it; any other
+ * value refuses it.
+ *
+ * If the callback throws or takes more than three seconds, the client is told to retry. If it keeps
+ * failing for a minute, the client is refused.
  */
 export type Authorize = (request: AccessRequest) => boolean | Promise<boolean>
 

@@ -1,12 +1,22 @@
 import { createHash, randomBytes } from 'node:crypto'
 
-/** How much one IPv4 address or IPv6 /64 network may push. It may use all at once, and regains it evenly over the period. */
+/**
+ * Limits how much a single IPv4 address or IPv6 /64 network may publish. The whole budget can be
+ * spent at once, and it refills evenly over `periodMs`.
+ */
 export interface Budget {
-  /** Number of messages. @default no limit */
+  /** The maximum number of messages. Unlimited by default. */
   readonly messages?: number | undefined
-  /** Total size of the messages, with what the archive adds to each. At least `maxMessageBytes`. @default no limit */
+  /**
+   * The maximum total size of the messages in bytes, including each message's storage overhead. It
+   * must be at least `maxMessageBytes`. Unlimited by default.
+   */
   readonly bytes?: number | undefined
-  /** @default 3600000 */
+  /**
+   * The time it takes for an empty budget to refill completely, in milliseconds.
+   *
+   * @default 3600000
+   */
   readonly periodMs?: number | undefined
 }
 

@@ -3,8 +3,10 @@ import type { Logger } from '../logger.ts'
 import { Calls } from './calls.ts'
 
 /**
- * Decides whether the node accepts a pushed message. Only `true` accepts it. If the function throws
- * or takes more than three seconds, the client is told to try again.
+ * A callback that decides whether the service node accepts a pushed message. Return `true` to
+ * accept it; any other value rejects it.
+ *
+ * If the callback throws or takes more than three seconds, the client is told to retry.
  */
 export type Validate = (message: StoredMessage) => boolean | Promise<boolean>
 

@@ -6,13 +6,20 @@ import type { Page, PageQuery } from './page-reader.ts'
 
 /** How long messages are kept. */
 export interface Retention {
-  /** Messages with an older timestamp are deleted. In milliseconds; `Infinity` for no limit. */
+  /**
+   * The maximum age of a message in milliseconds, based on its timestamp. Older messages are
+   * deleted. Use `Infinity` for no limit.
+   */
   readonly maxAgeMs: number
-  /** If there are more messages than this, the oldest are deleted. `Infinity` for no limit. */
+  /**
+   * The maximum number of messages to keep. Above this limit, the oldest messages are deleted. Use
+   * `Infinity` for no limit.
+   */
   readonly maxCount: number
   /**
-   * The most that the database may take on disk, with its indexes. The oldest messages are deleted to stay below it. It must be at
-   * least twice `maxMessageBytes`, and at least 256 KiB.
+   * The maximum size of the database on disk, including its indexes. The oldest messages are
+   * deleted to stay below this limit. It must be at least twice `maxMessageBytes`, and at least
+   * 256 KiB.
    *
    * @default Infinity
    */

@@ -7,9 +7,12 @@ import type { Page, PageQuery, PageRow } from './page-reader.ts'
 
 /** The result of {@link ServiceNode.remove}. */
 export interface RemoveResult {
-  /** The number of messages that were removed, or that would be without `dryRun`. */
+  /** The number of messages that were removed or, in a dry run, that would have been removed. */
   readonly count: number
-  /** The hashes, in hex, of the named messages that the archive does not have. Empty when removing by topic. */
+  /**
+   * The hex-encoded hashes of any specified messages that weren't found in the database. Empty when
+   * removing by topic.
+   */
   readonly notFound: readonly string[]
 }
 

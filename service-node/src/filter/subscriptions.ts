@@ -9,34 +9,39 @@ import { toFrame } from '../streams.ts'
 import { Permissions } from './permissions.ts'
 import { type DropReason, PushQueue } from './push-queue.ts'
 
-/** Limits of the filter service. The defaults are those of the reference node. */
+/**
+ * Limits for the filter service. The defaults match those of the reference node, logos-delivery.
+ */
 export interface FilterOptions {
   /**
-   * Clients that may be subscribed at a time. At a restricted node, a new subscriber replaces one that is not connected.
+   * The maximum number of clients that can be subscribed at once. When a service node with access
+   * restrictions reaches this limit, a new subscriber replaces a disconnected subscriber.
    *
    * @default 1000
    */
   readonly maxSubscribers?: number | undefined
   /**
-   * Content topics that one client may be subscribed to, over all pubsub topics.
+   * The maximum number of content topics that one client can be subscribed to, across all pubsub
+   * topics.
    *
    * @default 1000
    */
   readonly maxCriteria?: number | undefined
   /**
-   * Content topics in one request.
+   * The maximum number of content topics in a single request.
    *
    * @default 100
    */
   readonly maxContentTopics?: number | undefined
   /**
-   * A subscription ends this long after the client's last request.
+   * How long a subscription lasts after the client's last request, in milliseconds.
    *
    * @default 300000
    */
   readonly subscriptionMs?: number | undefined
   /**
-   * Bytes that are held for a client that is slow or disconnected. When there are more, the oldest messages are dropped.
+   * The maximum number of bytes to buffer for a slow or disconnected client. Above this limit, the
+   * oldest messages are dropped.
    *
    * @default 2097152
    */

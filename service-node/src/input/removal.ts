@@ -5,24 +5,25 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { MESSAGE_HASH_BYTES, type TimeInput, toHex, toNanoseconds } from 'waku-light/message'
 import { unwrap } from './text.ts'
 
-/** The messages of a content topic, on all shards. */
+/** Selects the messages on a content topic, across all shards. */
 export interface TopicRange {
   readonly contentTopic: string
-  /** Only messages with this timestamp or a later one. */
+  /** Selects only messages with a timestamp at or after this time. */
   readonly since?: TimeInput | undefined
-  /** Only messages with an earlier timestamp. */
+  /** Selects only messages with a timestamp before this time. */
   readonly until?: TimeInput | undefined
 }
 
 /**
- * The messages to remove: those of a content topic, or individual ones. Name a message by
- * its `anchor`, a link that contains the anchor, or its hash as bytes or in hex.
+ * The messages to remove: either the messages on a content topic, or individual messages. You can
+ * specify a message by its `anchor`, by a URL that contains the anchor, or by its hash (as bytes or
+ * a hex string).
  */
 export type RemoveTarget = TopicRange | string | Uint8Array | readonly (string | Uint8Array)[]
 
-/** Options of {@link ServiceNode.remove}. */
+/** Options for {@link ServiceNode.remove}. */
 export interface RemoveOptions {
-  /** Count the messages without removing them. @default false */
+  /** If true, the messages are counted but not removed. @default false */
   readonly dryRun?: boolean | undefined
 }
 

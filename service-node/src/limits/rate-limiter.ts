@@ -1,16 +1,23 @@
-/** A number of requests per period. After a pause, that many may come at once. */
+/**
+ * A limit of `count` requests per `periodMs`. After an idle period, up to `count` requests are
+ * allowed in a single burst.
+ */
 export interface RateLimit {
   readonly count: number
   readonly periodMs: number
 }
 
-/** The rate limits of a protocol. An absent limit means unlimited. */
+/** The rate limits for one protocol. Any limit that you omit is not enforced. */
 export interface RateLimits {
-  /** For all peers together. */
+  /** The limit for all peers combined. */
   readonly perService?: RateLimit
-  /** For all peers of one IPv4 address or IPv6 /64 network, because anyone can create peer ids. Many people can share an address. */
+  /**
+   * The limit shared by all peers with the same IPv4 address or IPv6 /64 network. Unlike `perPeer`,
+   * it can't be evaded by creating new peer ids. Keep in mind that many users can share one
+   * address.
+   */
   readonly perAddress?: RateLimit
-  /** For each peer id. */
+  /** The limit for each peer id. */
   readonly perPeer?: RateLimit
 }
 

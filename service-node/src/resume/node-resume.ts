@@ -24,13 +24,13 @@ const PEER_TIMEOUT_FACTOR = 10
 /** Time until the next attempt after the archive has failed. */
 const RETRY_MS = 5_000
 
-/** The result of the first resume after a start. */
+/** The result of the service node's first attempt to catch up on missed messages after startup. */
 export type Resumed =
-  /** The archive has everything that a peer had. */
+  /** The service node has caught up: its database has every message that a peer had. */
   | ({ readonly status: 'done'; readonly added: number } & DeprecatedResumed)
   /** Resume is turned off. */
   | { readonly status: 'off' }
-  /** The node was closed first. */
+  /** The service node was closed before it had caught up. */
   | { readonly status: 'ended'; readonly reason: unknown }
 
 export interface NodeResumeInit {

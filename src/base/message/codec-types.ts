@@ -4,18 +4,18 @@
 
 import type { Codec } from './codec.ts'
 
-/** The type of the option `codec` while it is not known whether a call has one. */
+/** The type of the `codec` option when it isn't known whether the call has a codec. */
 export type MaybeCodec = Partial<Codec<unknown, never>>
 
-/** `Typed` for a call with a codec, and `Plain` for one without. */
+/** Resolves to `Typed` for a call with a codec, and to `Plain` for a call without a codec. */
 export type IfCodec<C, Typed, Plain> = C extends unknown
   ? MaybeCodec extends C
     ? Plain
     : Typed
   : never
 
-/** The data that readers get from a codec. */
+/** The type of the decoded data that the codec `C` returns. */
 export type OutputOf<C> = C extends Pick<Codec<infer T, never>, 'decode'> ? T : never
 
-/** The data that senders pass to a codec. */
+/** The type of the data that the codec `C` accepts for encoding. */
 export type InputOf<C> = C extends Pick<Codec<unknown, infer Input>, 'encode'> ? Input : never

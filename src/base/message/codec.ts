@@ -10,40 +10,62 @@ import { explainIssue, isSchema, parseWith, type StandardSchema } from './schema
 const MAX_JSON_DEPTH = 1000
 export const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
 
-/** What a client or a channel knows about the message that it asks a codec to encode. */
+/** Information about the message being encoded, which a client or a channel passes to the codec. */
 export interface EncodeContext {
   readonly contentTopic: string
-  /** When the user wrote the message, in nanoseconds. It may be sent much later. */
+  /**
+   * When the user wrote the message, in nanoseconds since the Unix epoch. The message may be sent
+   * much later.
+   */
   readonly writtenAt: bigint
-  /** Whether the message is sent without being stored. */
+  /** Whether the message is ephemeral, meaning that it is delivered but not stored. */
   readonly ephemeral?: boolean | undefined
-  /** A larger payload cannot be sent, so the codec may refuse it before doing expensive work. */
+  /**
+   * The maximum size of a payload that can be sent. A codec can use it to reject oversized data
+   * before doing expensive work.
+   */
   readonly maxPayloadBytes?: number | undefined
 }
 
-/** The parts of a message that hold its content. */
+/** The result of encoding: the message fields that hold the content. */
 export interface EncodedContent {
   readonly payload: Uint8Array
-  /** 1 if the payload is encrypted as 26/WAKU2-PAYLOAD describes. @default 0 */
+  /**
+   * The payload version: 1 if the payload is encrypted according to 26/WAKU2-PAYLOAD.
+   *
+   * @default 0
+   */
   readonly version?: number | undefined
 }
 
-/** The content of a message. */
+/** The decoded content of a message, as returned by a codec. */
 export interface DecodedContent<T> {
   readonly data: T
-  /** Public key of the author, if the message is signed. */
+  /** The author's public key, if the message is signed. */
   readonly signer?: Uint8Array | undefined
-  /** The time of writing in nanoseconds, if the payload states it in a way that a replay cannot change. */
+  /**
+   * When the message was written, in nanoseconds since the Unix epoch. Only set if the payload
+   * records this time in a way that a replay can't change.
+   */
   readonly writtenAt?: bigint | undefined
-  /** Whether the author sent it as ephemeral, if the payload states that. Readers refuse a copy with another flag. */
+  /**
+   * Whether the author sent the message as ephemeral, if the payload records this. Readers reject
+   * any copy whose `ephemeral` flag doesn't match.
+   */
   readonly ephemeral?: boolean | undefined
 }
 
-/** Turns the data of an app into payloads, and back. Both methods may be asynchronous. Senders pass `Input`, and readers get `T`. */
+/**
+ * Converts your app's data to and from message payloads. Senders pass an `Input`, and readers
+ * receive a `T`. Both methods may be asynchronous.
+ */
 export interface Codec<T, Input = T> {
   /**
-   * Is the same for codecs with the same keys, and reveals none. `useChannel` opens another channel when it changes, and channels on one
-   * topic count their unread messages separately if it differs.
+   * Identifies the codec's keys without revealing them. Codecs with the same keys have the same
+   * `keyId`.
+   *
+   * When the `keyId` changes, `useChannel` opens a new channel. Channels that share a topic but
+   * have different `keyId`s count their unread messages separately.
    */
   readonly keyId?: string | undefined
   /**
@@ -52,21 +74,29 @@ export interface Codec<T, Input = T> {
    * @internal
    */
   readonly isUnsigned?: boolean | undefined
-  /** Throws if the data cannot be sent. Read the data before the first `await`. A codec that wraps another one should pass `context` on. */
+  /**
+   * Encodes data as a payload, or throws if the data can't be sent.
+   *
+   * An asynchronous implementation must read `data` before its first `await`. A codec that wraps
+   * another codec should forward `context` to it.
+   */
   encode(data: Input, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
   /**
-   * Throws if the message does not come from this app. If the error has `isForOthers: true`, the message is counted, but the error is not reported.
+   * Decodes a message, or throws if the message doesn't belong to this app.
+   *
+   * If the thrown error has `isForOthers: true`, the message is counted as undecodable, but the
+   * error isn't reported.
    */
   decode(message: WakuMessage): DecodedContent<T> | Promise<DecodedContent<T>>
 }
 
 /**
- * Encodes data as JSON, and checks it with a schema of zod, valibot, arktype or another Standard
- * Schema library. Senders pass the schema's input, which is sent as it is, and readers get its
- * output. The schema may be asynchronous.
+ * Creates a codec that encodes data as JSON and validates it with a schema from zod, valibot,
+ * arktype or another Standard Schema library. Senders pass the schema's input, which is sent
+ * unchanged, and readers receive the schema's output. The schema may be asynchronous.
  *
- * The schema checks your data after it has been converted to JSON. After a refusal, it may run
- * again on the data as you passed it, to find out whether JSON is the cause.
+ * Your data is validated after it has been converted to JSON. If validation fails, the schema may
+ * run again on your original data, to determine whether the conversion caused the failure.
  *
  * @example
  * ```ts
@@ -75,15 +105,16 @@ export interface Codec<T, Input = T> {
  */
 export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, Input>
 /**
- * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor
- * decoded.
+ * Creates a codec that encodes data as JSON. Data nested more than 1,000 levels deep is rejected,
+ * both when encoding and when decoding.
  *
- * After a refusal, `isValid` may run again on the data as you passed it, to find out whether JSON
- * is the cause. It may see that data in other cases too, so that it can remove fields or convert a
- * `Date`. Its changes are sent.
+ * If validation fails, `isValid` may run again on your original data, to determine whether the JSON
+ * conversion caused the failure. It may also receive the original data in other cases, so that it
+ * can remove fields or convert a `Date`. Any changes that it makes are included in the message.
  *
- * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic. It must accept the value
- * after JSON, also at the sender, where a `Date` has become a string
+ * @param isValid - checks that a value is a valid message for your app, since anyone can publish
+ * anything on a topic. Even on the sender's side, it must accept the value after JSON conversion,
+ * when a `Date` has become a string.
  *
  * @example
  * ```ts
@@ -209,7 +240,10 @@ function assertValid(value: unknown, isValid: Predicate = () => true): void {
   }
 }
 
-/** Encodes text as UTF-8. Refuses objects that have no text form. */
+/**
+ * Creates a codec that encodes text as UTF-8. It rejects objects that have no meaningful string
+ * representation.
+ */
 export function text(): Codec<string> {
   return {
     encode: (data) => ({ payload: encodeText(toText(data)) }),
@@ -217,7 +251,10 @@ export function text(): Codec<string> {
   }
 }
 
-/** Uses payloads as they are, also encrypted ones. `encode` copies them, so you may reuse your buffer. */
+/**
+ * Creates a codec that passes payloads through unchanged, even if they are encrypted. `encode`
+ * copies the bytes, so you can safely reuse your buffer.
+ */
 export function bytes(): Codec<Uint8Array> {
   return {
     encode: (data) => ({ payload: copyBytes(data) }),

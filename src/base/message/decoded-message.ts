@@ -1,63 +1,96 @@
 import type { ProgressEvent } from '../../options.ts'
 import type { IfCodec } from './codec-types.ts'
 
-/** A message that a client has read with a codec. If `data` is JSON, so is the whole message. Fields that do not apply are left out. */
+/**
+ * A message that a client has decoded with a codec. If `data` is plain JSON, so is the whole
+ * message. Fields that don't apply are omitted.
+ */
 export interface DecodedMessage<T = unknown> {
-  /** The id that a channel shows. Copies of a message share it, and only a channel merges them. */
+  /**
+   * The message's id, matching its id in a channel. Duplicates of a message share the same id, but
+   * only channels merge them.
+   */
   readonly id: string
-  /** The sender's timestamp, by which history is sorted, in milliseconds since the Unix epoch. 0 if the message has none. */
+  /**
+   * The sender's timestamp in milliseconds since the Unix epoch, or 0 if the message has no
+   * timestamp. History is sorted by this timestamp.
+   */
   readonly time: number
-  /** Your data, as the codec has decoded it. */
+  /** Your data, as decoded by the codec. */
   readonly data: T
-  /** Stands for this message as `before`, `after` or `around`. No two messages have the same. */
+  /**
+   * A cursor that points to this message: pass it as `before`, `after` or `around`. It is unique to
+   * each message.
+   */
   readonly anchor: string
   readonly contentTopic: string
   readonly pubsubTopic: string
-  /** In hexadecimal digits. Convert it with `fromHex` for `store.has` and `store.lookup`. */
+  /**
+   * The message hash, as a hex string. Convert it with `fromHex` before passing it to `store.has`
+   * or `store.lookup`.
+   */
   readonly messageHash: string
-  /** In hexadecimal digits, if the sender has set it. */
+  /** The message's `meta` field as a hex string, if the sender set it. */
   readonly meta?: string | undefined
-  /** Public key of the author in hexadecimal digits, if the codec checks signatures. */
+  /** The author's public key as a hex string, if the codec verifies signatures. */
   readonly signer?: string | undefined
-  /** When an encrypted message was written, in milliseconds. A replay has a new `time`, but cannot change this. */
+  /**
+   * When an encrypted message was written, in milliseconds since the Unix epoch. A replayed message
+   * has a new `time`, but keeps its original `writtenAt`.
+   */
   readonly writtenAt?: number | undefined
-  /** Set if store nodes do not keep the message. Only subscriptions deliver such messages. */
+  /**
+   * Set if the message is ephemeral, meaning that store nodes don't keep it. Only subscriptions
+   * deliver ephemeral messages.
+   */
   readonly ephemeral?: true | undefined
 }
 
-/** What a call with a codec has skipped. */
+/** Describes the messages that a call skipped because its codec couldn't decode them. */
 export interface Skipped {
   /**
-   * The number of messages that the codec has refused. That includes messages that were encrypted
-   * for another person, although those do not set `error`.
+   * The number of messages that the codec couldn't decode. This includes messages that were
+   * encrypted for someone else, although they don't set `error`.
    */
   readonly undecodable: number
   /**
-   * The first of their errors, except those of messages for other people. A wrong key gives `ERR_DECRYPTION`. An error without a code
-   * of its own gets `ERR_INVALID_MESSAGE`.
+   * The first decoding error, ignoring messages that were meant for someone else. If the key is
+   * wrong, the code is `ERR_DECRYPTION`. An error that has no code of its own is reported as
+   * `ERR_INVALID_MESSAGE`.
    */
   readonly error?: { readonly code: string; readonly message: string } | undefined
 }
 
-/** Comes for each message that is skipped, with the total of the call so far. */
+/**
+ * The progress event that is emitted for each skipped message. It carries the call's running total.
+ */
 export type DecodeProgress = ProgressEvent<'codec:undecodable', Skipped>
 
-/** The options of a call that reads messages with the codec `C`. */
+/** The options for a call that reads messages with the codec `C`. */
 export type WithCodec<Options, C, Typed = Options> = IfCodec<
   C,
   Omit<Typed, 'onProgress'> & {
-    /** Gets the events of the call, and one for each message that is skipped. */
+    /** Called with the call's usual progress events, plus an event for each skipped message. */
     readonly onProgress?: DecodeListener<Options> | undefined
   },
   Options
 > & {
-  /** Turns payloads into your data: {@link json}, {@link protobuf}, {@link text}, `encrypted`, or one of your own. */
+  /**
+   * The codec that decodes payloads into your data: {@link json}, {@link protobuf}, {@link text},
+   * `encrypted` or a custom codec.
+   */
   readonly codec: C
 }
 
-/** Gets the events of a call with a codec. A listener for the call without one fits too, so that `{ ...options, codec }` compiles. */
+/**
+ * A progress listener for a call with a codec. A listener written for the same call without a codec
+ * is also accepted, so that `{ ...options, codec }` compiles.
+ */
 export type DecodeListener<Options> = {
-  /** TypeScript compares the parameters of a method less strictly than those of a function. */
+  /**
+   * Receives a progress event. This is declared as a method because TypeScript checks method
+   * parameters less strictly than function parameters.
+   */
   listen(
     event:
       | DecodeProgress

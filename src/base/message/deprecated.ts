@@ -1,6 +1,6 @@
 import { assertInteger } from '../lib/checks.ts'
 
-/** @deprecated Use {@link AutoSharding}, which lists the shards. */
+/** @deprecated Use {@link AutoSharding} instead, which lists the shard ids. */
 export interface CountedSharding {
   readonly clusterId: number
   readonly shardCount: number

@@ -3,8 +3,9 @@ import type { DecodedMessage } from './decoded-message.ts'
 import { compareMessages, type SortKey } from './order.ts'
 
 /**
- * Compares messages as history sorts them, oldest first. It takes messages with and without a codec. Unlike `time`, it also orders the
- * messages of one millisecond.
+ * A comparator that sorts messages in history order, oldest first. It accepts messages that were
+ * read with or without a codec. Unlike sorting by `time`, it also orders messages that were sent in
+ * the same millisecond.
  *
  * @example
  * ```ts

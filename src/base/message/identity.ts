@@ -33,19 +33,25 @@ type IdentifiedFields = Pick<WakuMessage, 'meta' | 'payload' | 'version' | 'time
   readonly erased?: Identity | undefined
 }
 
-/** Identifies a message across its copies. */
+/** Identifies a message and all its duplicates. */
 export interface Identity {
-  /** The same for all copies of a message. */
+  /** The message's id, which is the same for all its duplicates. */
   readonly id: string
-  /** See {@link replayId}. */
+  /**
+   * An id that the message shares with every replay that someone without its key could create. See
+   * {@link replayId}.
+   */
   readonly replayId: string
-  /** See {@link aliasOf}. */
+  /** The second id of a message that is encrypted with a public key. See {@link aliasOf}. */
   readonly alias?: string | undefined
-  /** True if the message was marked with this browser's secret. */
+  /**
+   * Whether the message was written in this browser, based on a mark derived from the browser's
+   * secret.
+   */
   readonly isOwn: boolean
   /**
-   * The time of writing in nanoseconds, as far as the id covers it; otherwise 0. The id of an encrypted message covers neither `meta` nor
-   * the timestamp.
+   * When the message was written, in nanoseconds, or 0 if the id doesn't cover that time. The id of
+   * an encrypted message covers neither `meta` nor the timestamp.
    */
   readonly writtenAt: bigint
 }

@@ -1,5 +1,6 @@
 /**
- * `waku-light/message`: messages and their hash, topics and shards, and time.
+ * `waku-light/message`: types and helpers for messages, message hashes, topics, shards and
+ * timestamps.
  *
  * @module message
  */

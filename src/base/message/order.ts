@@ -1,9 +1,9 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { compareBytes, encodeText } from '../lib/bytes.ts'
 
-/** The fields by which messages are sorted: the timestamp, then the hash. */
+/** The fields used to sort messages: first by timestamp, then by hash. */
 export interface SortKey {
-  /** Nanoseconds; absent counts as 0. */
+  /** The timestamp, in nanoseconds since the Unix epoch. A missing timestamp is treated as 0. */
   readonly timestamp?: bigint | undefined
   readonly messageHash: Uint8Array
 }

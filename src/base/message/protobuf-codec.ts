@@ -5,20 +5,20 @@ import { assertMethod, isBytes } from '../lib/checks.ts'
 import { type Codec, IS_ENCRYPTED } from './codec.ts'
 import { isProtobufjsType, toEncodable } from './protobufjs-values.ts'
 
-/** What {@link protobuf} needs of a message type. */
+/** The methods that a message type must have to be used with {@link protobuf}. */
 export interface ProtobufType<T, Input = T> {
-  /** Returns the bytes, or a writer that has them. */
+  /** Encodes the data, and returns either the bytes or a writer whose `finish()` returns them. */
   encode(data: Input): Uint8Array | Record<'finish', () => Uint8Array>
-  /** Throws if the bytes are not a message of this type. */
+  /** Decodes the bytes, or throws if they aren't a message of this type. */
   decode(bytes: Uint8Array): T | Promise<T>
 }
 
 /**
- * Encodes data with a message type of protobufjs, protons or ts-proto. The payload is exactly what
- * the type encodes, and readers skip a message that is encrypted or does not decode.
+ * Creates a codec from a protobufjs, protons or ts-proto message type. The payload is exactly what
+ * the type encodes. Readers skip messages that are encrypted or fail to decode.
  *
- * If protobufjs builds the type at run time, name its fields in the type argument. Such a type
- * needs `'unsafe-eval'` on a page with a Content Security Policy.
+ * If protobufjs builds the type at runtime, pass the message's shape as the type argument. On a
+ * page with a Content Security Policy, runtime types require `'unsafe-eval'`.
  *
  * @example
  * ```ts
@@ -33,15 +33,15 @@ export function protobuf<T = Record<string, any>, Input = T>(
   type: ProtobufType<unknown, never> & { readonly fieldsArray: unknown }
 ): Codec<T, Input>
 /**
- * Encodes data with a message type of protobufjs, protons or ts-proto, or with any other object
- * that encodes and decodes bytes. The payload is exactly what the type encodes, and readers skip a
- * message that is encrypted or does not decode.
+ * Creates a codec from a protobufjs, protons or ts-proto message type, or from any other object
+ * that encodes to and decodes from bytes. The payload is exactly what the type encodes. Readers
+ * skip messages that are encrypted or fail to decode.
  *
- * If `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with that error as its `cause`. With
- * protobufjs, you can pass a `bigint` or the name of an enum value, and a `Date` that its field
- * cannot hold throws too.
+ * If the type's `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with the original error as
+ * its `cause`. With protobufjs, your data can contain a `bigint` or an enum value's name. A `Date`
+ * in a field that can't hold a date also throws `ERR_INVALID_ARGUMENT`.
  *
- * @throws an {@link InvalidArgumentError} if the type lacks `encode` or `decode`
+ * @throws an {@link InvalidArgumentError} if the type has no `encode` or `decode` method
  */
 export function protobuf<T, Input = T>(type: ProtobufType<T, Input>): Codec<T, Input>
 export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {

@@ -3,7 +3,8 @@ import { isPromise, whenReady } from '../lib/async/when-ready.ts'
 import { describeChanges, formatPath, listChanges } from './json-changes.ts'
 
 /**
- * A schema of zod, valibot, arktype or any other library that implements version 1 of Standard Schema.
+ * A schema from zod, valibot, arktype or any other library that implements version 1 of Standard
+ * Schema.
  *
  * @see https://standardschema.dev
  */
@@ -11,7 +12,7 @@ export interface StandardSchema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly version: 1
     readonly vendor: string
-    /** Returns the output for a value, or what is wrong with it. */
+    /** Validates a value, and returns either the schema's output or a list of issues. */
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>
     readonly types?: { readonly input: Input; readonly output: Output } | undefined
   }

@@ -7,7 +7,7 @@ import { type CountedSharding, listShards, withShardList } from './deprecated.ts
 
 /** The parts of a content topic. */
 export interface ContentTopicParts {
-  /** 0 if the topic has none. */
+  /** The topic's generation number, or 0 if the topic doesn't specify a generation. */
   readonly generation: number
   readonly application: string
   readonly version: string
@@ -15,31 +15,35 @@ export interface ContentTopicParts {
   readonly encoding: string
 }
 
-/** The cluster and shard that a pubsub topic stands for. */
+/** The cluster and shard that a pubsub topic identifies. */
 export interface Shard {
   readonly clusterId: number
   readonly shard: number
 }
 
-/** Automatic sharding: the shard is derived from the content topic. */
+/**
+ * The configuration for automatic sharding, in which the shard is derived from the content topic.
+ */
 export interface AutoSharding {
-  /** The network's cluster id, 0 to 65535. */
+  /** The network's cluster id, from 0 to 65535. */
   readonly clusterId: number
-  /** Ids of all shards of the network, 0 to 1023 each. Their order matters. */
+  /** The ids of all the network's shards, each from 0 to 1023. The order matters. */
   readonly shards: readonly number[]
-  /** @deprecated Use `shards`. */
+  /** @deprecated Use `shards` instead. */
   readonly shardCount?: number | undefined
 }
 
-/** Static sharding: the application chooses its pubsub topics. */
+/**
+ * The configuration for static sharding, in which the application chooses its own pubsub topics.
+ */
 export interface StaticSharding {
-  /** The network's cluster id, 0 to 65535. */
+  /** The network's cluster id, from 0 to 65535. */
   readonly clusterId: number
-  /** The pubsub topics in use. If there is only one, it is the default of every call. */
+  /** The pubsub topics in use. If there is only one, all calls use it by default. */
   readonly pubsubTopics: readonly string[]
 }
 
-/** The cluster of a network, and how its traffic is divided into pubsub topics. */
+/** Describes a network: its cluster, and how its traffic is divided into pubsub topics. */
 export type NetworkConfig = AutoSharding | StaticSharding
 
 const MAX_CLUSTER_ID = 0xffff
@@ -67,8 +71,9 @@ export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void
 /**
  * Parses a content topic.
  *
- * @param contentTopic - `/{application}/{version}/{name}/{encoding}`, or the same after `/{generation}`
- * @param parameter - the name of the argument, for errors
+ * @param contentTopic - a topic in the form `/{application}/{version}/{name}/{encoding}`,
+ * optionally prefixed with `/{generation}`
+ * @param parameter - the argument name to use in error messages
  * @throws an {@link InvalidArgumentError} if a part is missing or empty, or the generation is not a
  * number
  * @see 23/WAKU2-TOPICS and 51/WAKU2-RELAY-SHARDING
@@ -94,13 +99,16 @@ export function parseContentTopic(
 }
 
 /**
- * Derives the shard of a content topic under automatic sharding. The last eight bytes of SHA-256 over application and version are a
- * big-endian number; that number modulo the number of shards is an index in `shards`.
+ * Derives a content topic's shard using automatic sharding.
  *
- * @param shards - ids of all shards of the network. Passing their number is deprecated
- * @param parameter - the name of the argument, for errors
- * @throws an {@link InvalidArgumentError} for a malformed topic, a generation other than 0, or
- * wrong shards
+ * The topic's application and version are hashed with SHA-256, and the last eight bytes of the hash
+ * are read as a big-endian integer. That integer, modulo the number of shards, is used as an index
+ * into `shards`.
+ *
+ * @param shards - the ids of all the network's shards. Passing a shard count instead is deprecated.
+ * @param parameter - the argument name to use in error messages
+ * @throws an {@link InvalidArgumentError} if the topic is malformed, its generation isn't 0, or
+ * `shards` is invalid
  * @see 51/WAKU2-RELAY-SHARDING, automatic sharding
  */
 export function toShard(
@@ -126,12 +134,15 @@ const hashToNumber = /* @__PURE__ */ rememberLast((text) =>
   new DataView(sha256(encodeText(text)).buffer).getBigUint64(24)
 )
 
-/** Formats the pubsub topic of a shard: `/waku/2/rs/{clusterId}/{shard}`. */
+/** Returns the pubsub topic for a shard, in the form `/waku/2/rs/{clusterId}/{shard}`. */
 export function formatPubsubTopic({ clusterId, shard }: Shard): string {
   return `/waku/2/rs/${clusterId}/${shard}`
 }
 
-/** Parses a pubsub topic. Returns undefined if it does not stand for a shard. */
+/**
+ * Parses a pubsub topic into its cluster id and shard. Returns `undefined` if the topic doesn't
+ * identify a shard.
+ */
 export function parsePubsubTopic(pubsubTopic: string): Shard | undefined {
   const match = /^\/waku\/2\/rs\/(\d{1,5})\/(\d{1,5})$/.exec(pubsubTopic)
   const shard = { clusterId: Number(match?.[1]), shard: Number(match?.[2]) }
@@ -141,11 +152,11 @@ export function parsePubsubTopic(pubsubTopic: string): Shard | undefined {
 }
 
 /**
- * Returns the pubsub topic of a content topic.
+ * Returns the pubsub topic for a content topic.
  *
- * @param parameter - the name of the argument, for errors
- * @throws an {@link InvalidArgumentError} for a malformed content topic under automatic sharding,
- * or if static sharding has several pubsub topics
+ * @param parameter - the argument name to use in error messages
+ * @throws an {@link InvalidArgumentError} if the network uses automatic sharding and the content
+ * topic is malformed, or if it uses static sharding and has more than one pubsub topic
  */
 export function toPubsubTopic(
   contentTopic: string,
@@ -196,9 +207,9 @@ export function toContentTopics(
 }
 
 /**
- * Checks a network configuration.
+ * Validates a network configuration.
  *
- * @throws an {@link InvalidArgumentError} naming the wrong field
+ * @throws an {@link InvalidArgumentError} if a field is invalid. The error identifies the field.
  */
 export function assertNetworkConfig(config: NetworkConfig | CountedSharding): void {
   const network = withShardList<NetworkConfig>(config)
