@@ -1,8 +1,8 @@
 /**
- * The errors of this package.
+ * The errors that this package throws.
  *
- * Classes and codes are stable API, messages are not. Use {@link hasErrorCode} instead of `instanceof`, which fails if an app
- * contains two copies of the package.
+ * Error classes and codes are stable API, but messages are not. Use {@link hasErrorCode} instead of
+ * `instanceof`, which fails if an app contains two copies of the package.
  *
  * @packageDocumentation
  */
@@ -10,8 +10,11 @@
 const BRAND = Symbol.for('waku-light.error')
 
 /**
- * All error codes: the cause, whether it can help to try again, and what to do. For a single error, that also depends on the
- * `statusCode` of `ERR_REMOTE_STATUS`, the `failures` of `ERR_NO_USABLE_PEER` and the `cause` of `ERR_INCOMPLETE_HISTORY`.
+ * A table of all error codes, with each one's cause, whether retrying can help, and what to do.
+ *
+ * Whether a particular error is worth retrying also depends on its details: `statusCode` for
+ * `ERR_REMOTE_STATUS`, `failures` for `ERR_NO_USABLE_PEER`, and `cause` for
+ * `ERR_INCOMPLETE_HISTORY`.
  */
 export const ERROR_CODES = {
   ERR_INVALID_ARGUMENT: {
@@ -129,7 +132,7 @@ export const ERROR_CODES = {
 /** One of the {@link ERROR_CODES}. */
 export type ErrorCode = keyof typeof ERROR_CODES
 
-/** Base class of all errors of this package. */
+/** The base class of all errors thrown by this package. */
 export abstract class WakuLightError extends Error {
   abstract override readonly name: string
   /** Identifies the kind of error. */
@@ -141,7 +144,7 @@ export abstract class WakuLightError extends Error {
   }
 }
 
-/** An argument is wrong. Thrown before any I/O. */
+/** An argument is invalid. Thrown before any I/O. */
 export class InvalidArgumentError extends WakuLightError {
   override readonly name: string = 'InvalidArgumentError'
   override readonly code = 'ERR_INVALID_ARGUMENT'
@@ -180,7 +183,9 @@ export class InvalidMessageError extends WakuLightError {
 export class ProtocolViolationError extends WakuLightError {
   override readonly name: string = 'ProtocolViolationError'
   override readonly code = 'ERR_PROTOCOL_VIOLATION'
-  /** What was wrong, as a stable identifier such as `request-id`, `order` or `cursor`. */
+  /**
+   * A stable identifier for the rule that was broken, such as `request-id`, `order` or `cursor`.
+   */
   readonly detail: string
   /** Peer id of the service node. */
   readonly peerId?: string | undefined
@@ -198,9 +203,11 @@ export class RemoteStatusError extends WakuLightError {
   override readonly code = 'ERR_REMOTE_STATUS'
   /** The status code of the response, such as 429. */
   declare readonly statusCode: number
-  /** The node's description; empty if there is none. */
+  /** The service node's description of the status, or an empty string if it sent none. */
   declare readonly statusDesc: string
-  /** The request id of the response; for most errors a placeholder, or empty. */
+  /**
+   * The request id in the response. For most errors, nodes send a placeholder or an empty string.
+   */
   declare readonly requestId: string
   /** Peer id of the service node. */
   declare readonly peerId: string
@@ -211,7 +218,7 @@ export class RemoteStatusError extends WakuLightError {
   }
 }
 
-/** Why one service node could not be used. */
+/** A service node that could not be used, and the error that explains why. */
 export interface PeerFailure {
   /** Peer id, or the address if the peer id is unknown. */
   readonly peerId: string
@@ -222,10 +229,14 @@ export interface PeerFailure {
 export class NoUsablePeerError extends WakuLightError {
   override readonly name: string = 'NoUsablePeerError'
   override readonly code = 'ERR_NO_USABLE_PEER'
-  /** The reason for each node. */
+  /** The error for each service node. */
   readonly failures: readonly PeerFailure[]
 
-  /** @param message - replaces the default one, which lists the failures */
+  /**
+   * Creates the error from the failures of the individual service nodes.
+   *
+   * @param message - overrides the default message, which lists the failures
+   */
   constructor(failures: readonly PeerFailure[], message?: string) {
     const texts = failures.map(({ peerId, error }) =>
       error.message.startsWith(peerId) ? error.message : `${peerId}: ${error.message}`
@@ -247,7 +258,7 @@ export class ConnectionError extends WakuLightError {
   override readonly code = 'ERR_CONNECTION'
 }
 
-/** An address cannot be opened from here. */
+/** An address cannot be opened in this environment. */
 export class AddressError extends WakuLightError {
   override readonly name: string = 'AddressError'
   override readonly code = 'ERR_ADDRESS'
@@ -266,7 +277,7 @@ export class ClusterMismatchError extends WakuLightError {
   override readonly code = 'ERR_CLUSTER_MISMATCH'
   /** The cluster id in use. */
   readonly clusterId: number
-  /** The cluster id of the node; undefined if it states none. */
+  /** The service node's cluster id, or undefined if it didn't report one. */
   readonly remoteClusterId: number | undefined
   /** Peer id of the service node. */
   readonly peerId: string
@@ -281,11 +292,14 @@ export class ClusterMismatchError extends WakuLightError {
   }
 }
 
-/** Service nodes have different shards, and no `network` says which count. Reported in {@link NodeState.networkError}, never thrown. */
+/**
+ * Service nodes report different shards, and there is no `network` option to decide between them.
+ * This error is never thrown, but is reported in {@link NodeState.networkError}.
+ */
 export class ShardMismatchError extends WakuLightError {
   override readonly name: string = 'ShardMismatchError'
   override readonly code = 'ERR_SHARD_MISMATCH'
-  /** The shards of the node that answered first. They stay in use. */
+  /** The shards reported by the first service node to respond. The light node keeps using these. */
   readonly shards: readonly number[]
   /** The shards of the other node. */
   readonly remoteShards: readonly number[]
@@ -310,7 +324,7 @@ export class UnsupportedError extends WakuLightError {
 export class LimitExceededError extends WakuLightError {
   override readonly name: string = 'LimitExceededError'
   override readonly code = 'ERR_LIMIT_EXCEEDED'
-  /** The limit. */
+  /** The value of the limit that was exceeded. */
   readonly limit: number
 
   constructor(message: string, limit: number) {
@@ -328,7 +342,12 @@ export class TimeoutError extends WakuLightError {
   /** The timeout in milliseconds. */
   readonly timeoutMs: number
 
-  /** @param cause - what has held the operation up, such as a node that cannot be reached. A string is added to the message, and does not become `cause` */
+  /**
+   * Creates the error for an operation that timed out.
+   *
+   * @param cause - the reason for the delay, such as an unreachable service node. A string is
+   * appended to the message, but isn't stored as `cause`
+   */
   constructor(operation: string, timeoutMs: number, cause?: Error | string) {
     const isText = typeof cause === 'string'
     const reason = cause === undefined ? '' : `: ${isText ? cause : cause.message}`
@@ -339,7 +358,7 @@ export class TimeoutError extends WakuLightError {
   }
 }
 
-/** The object was closed, such as the light node, the archive or the outbox. */
+/** An object such as a light node, an archive or an outbox has been closed. */
 export class ClosedError extends WakuLightError {
   override readonly name: string = 'ClosedError'
   override readonly code = 'ERR_CLOSED'
@@ -349,11 +368,14 @@ export class ClosedError extends WakuLightError {
   }
 }
 
-/** The history could not be read to its end. */
+/** A query could not read the history to the end. */
 export class IncompleteHistoryError extends WakuLightError {
   override readonly name: string = 'IncompleteHistoryError'
   override readonly code = 'ERR_INCOMPLETE_HISTORY'
-  /** Where to continue: pass it as the `position` option. Everything before it was delivered. */
+  /**
+   * The point at which the query stopped. Pass it as the `position` option to resume. All messages
+   * before it have been delivered.
+   */
   readonly position: string
 
   constructor(position: string, cause: unknown) {
@@ -364,11 +386,14 @@ export class IncompleteHistoryError extends WakuLightError {
   }
 }
 
-/** A pushed message, messages of a channel, or parts of a file are not known to have reached a store node. */
+/**
+ * There is no confirmation that a store node received a pushed message, a channel's messages, or
+ * the parts of a file.
+ */
 export class NotStoredError extends WakuLightError {
   override readonly name: string = 'NotStoredError'
   override readonly code = 'ERR_NOT_STORED'
-  /** The ids of the messages. After a push, that is its hash in hexadecimal. */
+  /** The ids of the affected messages. For a push, the id is the message hash as a hex string. */
   readonly ids: readonly string[]
 
   constructor(ids: readonly string[], reason: string) {
@@ -377,7 +402,7 @@ export class NotStoredError extends WakuLightError {
   }
 }
 
-/** Every store node has answered, and none has all parts of a file. */
+/** A file is no longer available: every store node responded, but none has all of its parts. */
 export class FileExpiredError extends WakuLightError {
   override readonly name: string = 'FileExpiredError'
   override readonly code = 'ERR_FILE_EXPIRED'
@@ -395,11 +420,17 @@ export class DecryptionError extends WakuLightError {
 
 /** Why a local database cannot be used. */
 export type StorageFailure =
-  /** The database was deleted, upgraded by a newer version of the app, or closed by the browser; or the topic or consumer was deleted. */
+  /**
+   * The database was deleted, upgraded by a newer version of the app, or closed by the browser.
+   * This is also the reason if the topic or the consumer was deleted.
+   */
   | 'lost'
   /** The database was written by a newer version of this package. */
   | 'newer-schema'
-  /** Another tab or process holds the database: an older version of the app, a frozen tab, or a second bot. */
+  /**
+   * Another tab or process has locked the database, such as an older version of the app, a frozen
+   * tab or a second bot.
+   */
   | 'blocked'
   /** IndexedDB does not exist or is not allowed here. */
   | 'unavailable'
@@ -419,7 +450,9 @@ export class StorageError extends WakuLightError {
   }
 }
 
-/** The disk or the quota is full. Nothing that was stored before is lost. */
+/**
+ * The disk is full or the storage quota is exhausted. Data that was already stored is unaffected.
+ */
 export class StorageFullError extends WakuLightError {
   override readonly name: string = 'StorageFullError'
   override readonly code = 'ERR_STORAGE_FULL'
@@ -453,11 +486,16 @@ interface ErrorByCode {
 }
 
 /**
- * Returns true for errors of this package, including those of another copy of it.
+ * Checks whether a value is an error from this package, even if it comes from another copy of the
+ * package.
  *
  * @example
  * ```ts
- * try { await store.has(hashes) } catch (error) { if (isWakuLightError(error)) console.log(error.code) }
+ * try {
+ *   await store.has(hashes)
+ * } catch (error) {
+ *   if (isWakuLightError(error)) console.log(error.code)
+ * }
  * ```
  */
 export function isWakuLightError(error: unknown): error is WakuLightError {
@@ -465,11 +503,14 @@ export function isWakuLightError(error: unknown): error is WakuLightError {
 }
 
 /**
- * Returns true for an error of this package with one of the given codes, and narrows its type.
+ * Checks whether a value is an error from this package with one of the given codes, and narrows its
+ * type.
  *
  * @example
  * ```ts
- * if (hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) store.query(criteria, { position: error.position })
+ * if (hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
+ *   store.query(criteria, { position: error.position })
+ * }
  * ```
  */
 export function hasErrorCode<Code extends ErrorCode>(

@@ -4,25 +4,33 @@
  * @packageDocumentation
  */
 
-/** An event during a call. Later versions may add new kinds, so ignore a `type` that you do not know. */
+/**
+ * A progress event emitted during a call. Later versions may add new event types, so ignore any
+ * `type` that you don't recognise.
+ */
 export interface ProgressEvent<Type extends string = string, Detail = unknown> {
   readonly type: Type
   readonly detail: Detail
 }
 
-/** Options of every asynchronous method. */
+/** The options that every asynchronous method accepts. */
 export interface CallOptions<Progress extends ProgressEvent = ProgressEvent> {
-  /** Aborts the call, which then rejects with the signal's own reason. */
+  /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
-  /** Ends the call with a {@link TimeoutError}, in milliseconds; `Infinity` for none. Each method documents its default. */
+  /**
+   * The timeout in milliseconds, after which the call ends with a {@link TimeoutError}. Pass
+   * `Infinity` to disable it. Each method documents its own default.
+   */
   readonly timeoutMs?: number | undefined
-  /** Called with events during the call. Errors that it throws are ignored. */
+  /** Receives progress events during the call. Errors thrown by this callback are ignored. */
   readonly onProgress?: ((event: Progress) => void) | undefined
 }
 
 /**
- * A logger, such as `console`. Log messages never contain payloads, keys, content topics or credentials.
- * pino expects the details first, so it needs the adapter in docs/troubleshooting.md.
+ * A logger, such as `console`. Log messages never contain payloads, keys, content topics or
+ * credentials.
+ *
+ * To use pino, which takes the data before the message, see the adapter in docs/troubleshooting.md.
  */
 export interface Logger {
   /** Logs details for debugging. */

@@ -46,9 +46,11 @@ export class LightPushClient {
   readonly #settings: PushSettings
 
   /**
-   * @param components - a light node, or anything else with service peers
-   * @param options - pass `{ store }` to use `confirm: 'stored'`
-   * @throws an {@link InvalidArgumentError} for wrong components or options
+   * Creates a client that publishes through the given light node.
+   *
+   * @param components - a light node, or any other object with a `servicePeers` property
+   * @param options - the client's options. Pass `{ store }` to enable `confirm: 'stored'`
+   * @throws an {@link InvalidArgumentError} if the components or options are invalid
    */
   constructor(components: LightPushComponents, options: LightPushClientInit = {}) {
     const upgraded = upgradeArguments(components, options)
@@ -56,7 +58,7 @@ export class LightPushClient {
     this.#components = upgraded[0]
   }
 
-  /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
+  /** Prevents Vue from wrapping the client in a proxy, which would break its private fields. */
   get [Symbol.toStringTag](): string {
     return 'LightPushClient'
   }
@@ -71,40 +73,50 @@ export class LightPushClient {
     return (...args) => spread(this.#components.servicePeers, this.#settings, ...args)
   }
 
-  /** The size limit of an encoded message, in bytes: the option of that name, or the network's limit. */
+  /**
+   * The maximum size of an encoded message, in bytes. This is the `maxMessageBytes` option if you
+   * set it, and the network's limit otherwise.
+   */
   get maxMessageBytes(): number {
     return this.#settings.maxMessageBytes
   }
 
   /**
-   * Encodes your data, and publishes it through the first service node that accepts it. If a node
-   * fails, others are asked, and after a pause the same ones again. The network sees one message.
+   * Encodes your data and publishes it through the first service node that accepts it. If a node
+   * fails, the client tries the others, then retries with backoff. Retries never create duplicates.
    *
    * While an asynchronous codec is encoding a message, later pushes to the same topic wait, so that
-   * they keep their order. That wait counts towards their `timeoutMs`.
+   * they stay in order. This wait counts towards their `timeoutMs`.
    *
-   * @returns the outcome, whose `status` is `published`, `failed` or `unknown`. Check it and its
-   * `error`: the call does not throw for a timeout, a refusal, or nodes that cannot be reached
-   * @throws what the codec throws, {@link InvalidArgumentError} or {@link MessageTooLargeError}, before any I/O
-   * @throws a {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was
-   * sent yet
+   * @returns the result, with a `status` of `published`, `failed` or `unknown`. Always check
+   * `status` and `error`, because `push` doesn't throw on a timeout, a rejection or unreachable
+   * nodes.
+   * @throws an {@link InvalidArgumentError}, a {@link MessageTooLargeError} or the codec's error,
+   * before any I/O
+   * @throws a {@link ClosedError} if the light node is closed before anything is sent
+   * @throws the signal's reason if the push is aborted before anything is sent
    */
   push<C extends MaybeCodec = MaybeCodec>(
     message: IfCodec<C, OutgoingData<InputOf<C>>, OutgoingMessage>,
     options: PushOptions & { readonly codec: C }
   ): Promise<PushResult>
   /**
-   * Publishes a message through the first service node that accepts it. If a node fails, others are asked, and after a pause the same
-   * ones again. Once the message may have left, all attempts send identical bytes, so the network sees one message. A node that may
-   * have the message already is asked at most once more, and only if no other node is left. Many pushes at once wait for their turn,
-   * and get their timestamps then. A message that cannot have left gets a new one if it has to wait again. Nodes that state the shard
-   * of the message are asked first.
+   * Publishes a message through the first service node that accepts it. If a node fails, the client
+   * tries the others, then retries with backoff. Nodes that advertise the message's shard are tried
+   * first.
    *
-   * @returns the outcome with all attempts. A timeout, and nodes that cannot be reached or break the protocol, are outcomes too, as
-   * is an abort after something was sent
-   * @throws an {@link InvalidArgumentError}, {@link MessageTooLargeError} before any I/O
-   * @throws a {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was
-   * sent yet
+   * Retries never create duplicates: once the message may have been sent, every attempt uses
+   * identical bytes. A node that may already have the message is tried at most once more, and only
+   * if no other node is left.
+   *
+   * If you start many pushes at once, they are queued, and each gets its timestamp when its turn
+   * comes. A message that definitely hasn't been sent gets a new timestamp if it has to wait again.
+   *
+   * @returns the result, including all attempts. `push` doesn't throw on a timeout, unreachable
+   * nodes, a protocol violation, or an abort after something was sent, so always check the result.
+   * @throws an {@link InvalidArgumentError} or a {@link MessageTooLargeError}, before any I/O
+   * @throws a {@link ClosedError} if the light node is closed before anything is sent
+   * @throws the signal's reason if the push is aborted before anything is sent
    */
   push<_C extends MaybeCodec = MaybeCodec>(
     message: OutgoingMessage,

@@ -14,7 +14,7 @@ import { ProofQueue } from './queues/proof-queue.ts'
 import { PushQueue, queueOf } from './queues/push-queue.ts'
 import type { PreparedMessage, PushAttempt, PushResult } from './result.ts'
 
-/** Default options of {@link LightPushClient}; times in milliseconds. */
+/** The default options of {@link LightPushClient}. Durations are in milliseconds. */
 export const LIGHT_PUSH_DEFAULTS = {
   timeoutMs: 30_000,
   attemptTimeoutMs: 10_000,
@@ -26,46 +26,59 @@ export const LIGHT_PUSH_DEFAULTS = {
 
 /** A message to publish. */
 export interface OutgoingMessage {
-  /** `/{application}/{version}/{name}/{encoding}` */
+  /** The topic to publish to, in the form `/{application}/{version}/{name}/{encoding}`. */
   readonly contentTopic: string
-  /** The content in any encoding; may be empty. */
+  /** The message's content, in any encoding. It may be empty. */
   readonly payload: Uint8Array
   /**
-   * Nanoseconds since the Unix epoch, or a `Date`. A message with your own timestamp is sent at any age, and so is an ephemeral one. Any
-   * other gets a new timestamp while it waits, unless it may have left; with a prover, only once. It is not sent once its timestamp is 18 s
-   * old, because no store node would keep it, and the push then ends with an `error`.
+   * The message's timestamp, as a `Date` or in nanoseconds since the Unix epoch. Defaults to the
+   * current time, adjusted so that no two messages share a timestamp.
    *
-   * @default the current time, different for each message
+   * A default timestamp is refreshed while the message is waiting, unless the message may already
+   * have been sent. With a rate limit prover, it is refreshed at most once. If the timestamp
+   * becomes 18 s old, the message is no longer sent, because no store node would keep it, and the
+   * push ends with an `error`.
+   *
+   * This age limit doesn't apply to ephemeral messages, or to a timestamp that you set.
    */
   readonly timestamp?: TimeInput | undefined
   /** Application data that is part of the message hash, at most 64 bytes. It is never encrypted. */
   readonly meta?: Uint8Array | undefined
-  /** The version of 26/WAKU2-PAYLOAD with which the payload is encrypted. @default 0, not encrypted by Waku */
+  /**
+   * The payload's encryption version, as defined in 26/WAKU2-PAYLOAD. Defaults to 0, which means
+   * that the payload doesn't use Waku's encryption.
+   */
   readonly version?: number | undefined
-  /** True if store nodes must not store the message. @default false */
+  /** If true, store nodes don't store the message. @default false */
   readonly ephemeral?: boolean | undefined
 }
 
-/** A message to publish with a codec, which makes its `payload` and `version`. */
+/** A message to publish with a codec, which produces the `payload` and `version` from `data`. */
 export interface OutgoingData<Input> extends Omit<OutgoingMessage, 'payload' | 'version'> {
-  /** It is read at the call, so you may change it afterwards. */
+  /**
+   * The value to encode. It is read as soon as you call `push`, so you can safely modify it
+   * afterwards.
+   */
   readonly data: Input
 }
 
 /** Checks whether messages are stored. {@link StoreClient} implements this interface. */
 export interface PresenceStore {
-  /** Returns for each hash whether a store node has the message. Rejects if no node answers. */
+  /**
+   * Returns one boolean per hash, indicating whether a store node has that message. Rejects if no
+   * node responds.
+   */
   has(
     hashes: readonly Uint8Array[],
     options: {
-      /** Where to search if no node can look up hashes. */
+      /** The topics and time range to search if no store node supports lookups by hash. */
       readonly within: {
         readonly contentTopics: readonly string[]
         readonly pubsubTopic?: string | undefined
         readonly timeStart: bigint
         readonly timeEnd: bigint
       }
-      /** Nodes not to ask. */
+      /** The peer ids of the store nodes to skip. */
       readonly exceptPeerIds: readonly string[]
       readonly signal: AbortSignal
       readonly timeoutMs: number
@@ -73,18 +86,21 @@ export interface PresenceStore {
   ): Promise<readonly boolean[]>
 }
 
-/** The dependencies of a {@link LightPushClient}. A light node is enough. */
+/** The dependencies of a {@link LightPushClient}. You can simply pass a light node. */
 export interface LightPushComponents extends ClientComponents {
-  /** For `confirm: 'stored'`. It takes the place of {@link LightPushClientInit.store}. */
+  /**
+   * The store client to use for `confirm: 'stored'`. Overrides {@link LightPushClientInit.store}.
+   */
   readonly store?: PresenceStore | undefined
 }
 
 /**
- * Progress events of a push. Later versions may add new kinds.
+ * The progress events of a push. Later versions may add new event types.
  *
- * `light-push:prepared` comes before anything is sent, and again if the message gets a new timestamp, which changes its hash.
- * With a codec, it has the `id` that readers see, which can change along with the hash.
- * `light-push:pause` comes before another attempt.
+ * - `light-push:prepared` is emitted before anything is sent, and again if the message gets a new
+ *   timestamp, which changes its hash. If you pass a codec, the event includes the `id` that
+ *   readers will see, which can change along with the hash.
+ * - `light-push:pause` is emitted when the client pauses before another attempt.
  */
 export type PushProgress =
   | ProgressEvent<'light-push:prepared', PreparedMessage & { readonly id?: string | undefined }>
@@ -95,41 +111,63 @@ export type PushProgress =
 
 /** Options of {@link LightPushClient.push}. */
 export interface PushOptions extends CallOptions<PushProgress> {
-  /** @default derived from the content topic, or the only one in use */
+  /**
+   * The pubsub topic (shard) to publish on. By default, it is derived from the content topic, or is
+   * the only pubsub topic in use.
+   */
   readonly pubsubTopic?: string | undefined
   /**
-   * Creates the rate limit proof, once a node is connected and the timestamp is set.
+   * A prover that creates the message's rate limit proof. It is called once a service node is
+   * connected and the timestamp is set.
    *
-   * - If a node refuses the proof, the prover is called once more. If that does not help, {@link PushResult.hint} names the likely cause.
-   * - If a node without relay peers takes the proof and refuses it the next time, the push makes no further proof, and has no `hint`.
-   * - A slow prover gets one message at a time. A push that has too little time left for a proof gets none.
-   * - If the quota is used up, the push waits if its timeout allows. Otherwise it ends with {@link PushResult.waitingUntilMs}.
-   * - If the prover throws any other error before something was sent, the push rejects with it.
+   * - If a node rejects the proof, the prover is called once more. If the new proof is rejected
+   *   too, {@link PushResult.hint} gives the likely cause.
+   * - If a node without relay peers accepts the proof and then rejects it on a retry, no new proof
+   *   is created, and the result has no `hint`.
+   * - A slow prover is given one message at a time. If a push has too little time left for a proof,
+   *   the prover isn't called for it.
+   * - If the quota is exhausted, the push waits if its timeout allows. Otherwise it ends with
+   *   {@link PushResult.waitingUntilMs} set.
+   * - If the prover throws any other error before anything is sent, the push rejects with that
+   *   error.
    */
   readonly proof?: RateLimitProver | undefined
   /**
-   * Maximum number of attempts across all nodes.
+   * The maximum number of attempts across all service nodes. Defaults to the client's
+   * `maxAttempts`.
    *
-   * By default, asking a service node of other shards does not use up an attempt, as long as
-   * another node may serve the shard. It does count if you have set `maxAttempts` or
+   * By default, trying a node that serves other shards doesn't count as an attempt, as long as
+   * another node may serve the message's shard. It does count if you set `maxAttempts` or
    * `retry: false`.
-   *
-   * @default the client's `maxAttempts`
    */
   readonly maxAttempts?: number | undefined
-  /** `false`: one attempt, or one for each node of `redundancy`. @default true */
+  /**
+   * Whether to retry after a failed attempt. If false, the push makes a single attempt, or one per
+   * node if you set `redundancy`.
+   *
+   * @default true
+   */
   readonly retry?: boolean | undefined
   /**
-   * Number of nodes that should accept the message. They are asked at the same time. Once one has, the push gives up on a node that
-   * is silent for about three seconds. Even with 1, further nodes are asked if the first makes no progress for a second, and attempts
-   * are left.
+   * The number of service nodes that should accept the message. They are contacted in parallel.
+   * Once one has accepted it, the push gives up on any node that is unresponsive for about three
+   * seconds.
+   *
+   * Even with a redundancy of 1, the client tries other nodes if the first makes no progress for a
+   * second and there are attempts left.
    *
    * @default 1
    */
   readonly redundancy?: number | undefined
   /**
-   * `'stored'`: looks the message up in the store afterwards, several times before it counts as missing. If other nodes lack it, they
-   * are sent the same bytes. See {@link PushResult.stored}. Requires `new LightPushClient(node, { store })`. @default 'published'
+   * How to confirm delivery. With `'stored'`, the client publishes the message and then looks it up
+   * on store nodes, checking several times before it considers the message missing. If other nodes
+   * don't have the message, the client sends them the same bytes. {@link PushResult.stored} has the
+   * outcome.
+   *
+   * `'stored'` requires `new LightPushClient(node, { store })`.
+   *
+   * @default 'published'
    */
   readonly confirm?: 'published' | 'stored' | undefined
   /** @internal */
@@ -153,23 +191,44 @@ export interface Sender extends Pick<PushSettings, 'now' | 'createTimestamp'> {
 
 /** Options of {@link LightPushClient}. */
 export interface LightPushClientInit extends DeprecatedPushOptions {
-  /** Versions of the protocol, preferred one first. @default 3.0.0, then 2.0.0-beta1 */
+  /**
+   * The light push protocol versions to use, in order of preference. Defaults to 3.0.0, then
+   * 2.0.0-beta1.
+   */
   readonly protocols?: readonly LightPushProtocol[] | undefined
-  /** Maximum size of the encoded message, in bytes. @default the network's limit, or 152576 (149 KiB) */
+  /**
+   * The maximum size of an encoded message, in bytes. Defaults to the network's limit if it has
+   * one, and to 152576 (149 KiB) otherwise.
+   */
   readonly maxMessageBytes?: number | undefined
-  /** Time limit of a push, in milliseconds. @default 30000 without progress of the push or its queue */
+  /**
+   * The timeout for each push, in milliseconds. Defaults to an idle timeout of 30 s, which restarts
+   * whenever the push or its queue makes progress. A value that you set is a hard limit.
+   */
   readonly timeoutMs?: number | undefined
-  /** Maximum number of attempts across all nodes. @default 5, not counting "too many requests", or one at each node of other shards */
+  /**
+   * The maximum number of attempts per push, across all service nodes. Defaults to 5. Unless you
+   * set a limit, "too many requests" responses don't count, and neither does the first attempt on
+   * each node that serves other shards.
+   */
   readonly maxAttempts?: number | undefined
-  /** Time limit of one attempt, in milliseconds. @default 10000 without progress */
+  /**
+   * The timeout for a single attempt, in milliseconds. Defaults to an idle timeout of 10 s, which
+   * restarts whenever the attempt makes progress.
+   */
   readonly attemptTimeoutMs?: number | undefined
-  /** First pause before nodes are asked again, in milliseconds. Doubles after each pause. @default 500 */
+  /**
+   * The initial backoff before the client retries the same service nodes, in milliseconds. It
+   * doubles after each pause.
+   *
+   * @default 500
+   */
   readonly minBackoffMs?: number | undefined
-  /** Longest pause, in milliseconds. @default 8000 */
+  /** The maximum backoff between retries, in milliseconds. @default 8000 */
   readonly maxBackoffMs?: number | undefined
   /** @internal */
   readonly platform?: Partial<LightPushPlatform> | undefined
-  /** A `StoreClient`, for `confirm: 'stored'`. */
+  /** The `StoreClient` to use for `confirm: 'stored'`. */
   readonly store?: PresenceStore | undefined
 }
 

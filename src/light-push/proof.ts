@@ -2,20 +2,22 @@ import type { WakuMessage } from '../base/message/message.ts'
 import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import type { PushOutcome } from './result.ts'
 
-/** What a {@link RateLimitProver} is told besides the message. */
+/** The context that is passed to a {@link RateLimitProver} along with the message. */
 export interface ProofContext {
   /** Aborted when the proof is no longer needed. */
   readonly signal: AbortSignal
   /**
-   * True if a node has refused the last proof of this message. Fetch a new Merkle path and take a new message id: nodes give the same
-   * answer for a root that is too old and for an id that they have seen.
+   * True if a service node rejected the previous proof for this message. In that case, fetch a new
+   * Merkle path and also use a new message id, because nodes report an outdated root and a reused
+   * id in the same way.
    */
   readonly isRenewal: boolean
 }
 
 /**
- * Creates the rate limit proof for a message. The message already has its timestamp, and must leave within 18 s. If the quota is used
- * up, throw an error with the property `waitUntilMs`.
+ * Creates the rate limit proof for a message. The message already has its timestamp, and must be
+ * sent within 18 s of that time. If the quota is exhausted, throw an error with a `waitUntilMs`
+ * property.
  */
 export interface RateLimitProver {
   (
@@ -24,9 +26,10 @@ export interface RateLimitProver {
     context?: ProofContext
   ): Uint8Array | Promise<Uint8Array>
   /**
-   * Does the slow work before each message gets its timestamp. A prover with this method gets one new message at a time.
+   * Does any slow preparation before each message gets its timestamp. A prover that has this method
+   * is given one new message at a time.
    *
-   * @returns if the quota is used up, when there is a new one, on the clock of `nowMs`
+   * @returns the time at which the quota resets if it is exhausted, on the same clock as `nowMs`
    */
   prepare?:
     | ((context: {

@@ -15,7 +15,7 @@ import type { PushOutcome, PushReason, PushStatus } from './result.ts'
 export interface LightPushProtocol {
   /** Protocol id. */
   readonly protocol: string
-  /** Encodes the request to publish an encoded message. */
+  /** Encodes a request to publish an already encoded message. */
   encode(
     requestId: string,
     pubsubTopic: string,
@@ -24,8 +24,8 @@ export interface LightPushProtocol {
   /**
    * Decodes a response.
    *
-   * @throws an {@link InvalidMessageError} if it is malformed, {@link ProtocolViolationError} if it
-   * reports the success of another request
+   * @throws an {@link InvalidMessageError} if the response is malformed
+   * @throws a {@link ProtocolViolationError} if it reports success for a different request
    */
   decode(bytes: Uint8Array, requestId: string, peerId: string): PushOutcome
 }

@@ -1,38 +1,43 @@
 /**
- * What is known about a message after a push.
+ * The status of a message after a push.
  *
- * - `published`: a node accepted it and relayed it to at least one peer, or already had it.
- * - `failed`: it was not sent, or every node refused it. It can be sent again as a new message.
- * - `unknown`: it may have been sent. Only identical bytes may be sent again.
+ * - `published`: a service node accepted the message and relayed it to at least one peer, or
+ *   already had it.
+ * - `failed`: the message wasn't sent, or every node rejected it. You can send it again as a new
+ *   message.
+ * - `unknown`: the message may have been sent. To avoid a duplicate, only resend identical bytes.
  */
 export type PushStatus = 'published' | 'unknown' | 'failed'
 
-/** Why an attempt ended as it did. */
+/** The reason for the outcome of an attempt. */
 export type PushReason =
   /** The node accepted the message. */
   | 'accepted'
   /** The node already had the message, probably from an earlier attempt. */
   | 'already-seen'
-  /** The node has no relay peers, or relayed to none. It may hold the message itself. */
+  /** The node has no relay peers, or reached none of them. It may still have the message itself. */
   | 'not-relayed'
   /** The node refused the message. */
   | 'refused'
-  /** The node has too many requests. */
+  /** The node responded with "too many requests". */
   | 'rate-limited'
-  /** The request was sent, but there was no response, or none that can be understood. */
+  /** The request was sent, but the response was missing or could not be understood. */
   | 'no-answer'
   /** The request was not sent. */
   | 'not-sent'
 
-/** What the response of one node means for the message. */
+/** The outcome of a push according to one service node's response. */
 export interface PushOutcome {
   readonly status: PushStatus
   readonly reason: PushReason
-  /** Status code of the node. Undefined for light push 2, which has none. */
+  /**
+   * The status code that the service node returned. Undefined for light push 2, which has no status
+   * codes.
+   */
   readonly statusCode?: number | undefined
   /** The node's description of the status. */
   readonly statusDesc?: string | undefined
-  /** Number of relay peers to which the node sent the message. Undefined if the node does not say. */
+  /** The number of peers that the service node relayed the message to, if it reported one. */
   readonly relayPeerCount?: number | undefined
 }
 
@@ -45,50 +50,71 @@ export interface PushAttempt extends PushOutcome {
   /** Start of the attempt, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
   readonly durationMs: number
-  /** Why there was no response: an error of this package, or the reason of an abort. */
+  /**
+   * The reason why there was no response: either an error from this package or the abort reason.
+   */
   readonly error?: AbortSignal['reason']
-  /** Whether another attempt at this node can help. */
+  /** Whether a retry on the same service node could succeed. */
   readonly retryHelps: boolean
 }
 
 /** The hash, pubsub topic and timestamp of a message, which are fixed before it is sent. */
 export interface PreparedMessage {
-  /** 32 bytes. */
+  /** The 32-byte message hash. */
   readonly messageHash: Uint8Array<ArrayBuffer>
   readonly pubsubTopic: string
-  /** Nanoseconds since the Unix epoch: the caller's timestamp, or the current time. */
+  /**
+   * The message's timestamp, in nanoseconds since the Unix epoch. This is the current time unless
+   * you passed your own.
+   */
   readonly timestamp: bigint
 }
 
 /**
- * The result of {@link LightPushClient.push}. The properties of {@link PreparedMessage} are missing if the push ended before it was its
- * turn at a node; in that case nothing was sent.
+ * The result of {@link LightPushClient.push}. If the push ended while it was still waiting for its
+ * turn, nothing was sent, and the {@link PreparedMessage} properties are absent.
  */
 export interface PushResult extends Partial<PreparedMessage> {
+  /**
+   * Whether the message was published. `failed` means that it wasn't, and `unknown` that it may
+   * have been. Check `error` too, even if the status is `published`.
+   */
   readonly status: PushStatus
-  /** With a codec: the `id` that readers see. It is missing if `messageHash` is. */
+  /**
+   * The `id` that readers will see on the message. Only set if you passed a codec and the result
+   * has a `messageHash`.
+   */
   readonly id?: string | undefined
-  /** With a codec: the message's `anchor`, for linking to it. It is missing if `messageHash` is. */
+  /**
+   * The message's cursor, which you can use to link to it. Only set if you passed a codec and the
+   * result has a `messageHash`.
+   */
   readonly anchor?: string | undefined
   /**
-   * With `confirm: 'stored'`: whether a store node has the message. `false` if it was missing in every look-up, `'unknown'` if
-   * one of them failed or there was no time for them.
+   * Whether a store node has the message, if you passed `confirm: 'stored'`. It is `false` if every
+   * lookup came back empty, and `'unknown'` if a lookup failed or time ran out.
    */
   readonly stored?: boolean | 'unknown' | undefined
   /** The largest number of relay peers that a node reported. */
   readonly relayPeerCount?: number | undefined
-  /** All attempts in the order in which they ended. */
+  /** All attempts, in the order they finished. */
   readonly attempts: readonly PushAttempt[]
   /**
-   * Why the message was not published: the push timed out, was aborted, found no usable node, its message became too old to be stored,
-   * or a node's answer. A published message has one if the push ended early, if the link was so slow that stores may drop it, or if a node
-   * says that it will not store the message because of its timestamp (`ERR_NOT_STORED`).
+   * The reason why the message wasn't published: a timeout, an abort, no usable service node, a
+   * timestamp that became too old for store nodes, or an error response.
    *
-   * It is an `Error`, unless you abort the push with a reason that is none.
+   * A published message can have an error too. This happens if the push ended early, if the upload
+   * was so slow that store nodes may drop the message, or if a node reports that it won't store the
+   * message because of its timestamp (`ERR_NOT_STORED`).
+   *
+   * The value is always an `Error`, unless you abort the push with another kind of reason.
    */
   readonly error?: AbortSignal['reason']
-  /** The likely cause of a refusal, if the node's own text does not name it. */
+  /** The likely cause of a rejection, if the service node's own description doesn't explain it. */
   readonly hint?: string | undefined
-  /** If the quota of rate limit proofs is used up: when there is a new one, in milliseconds since the Unix epoch. */
+  /**
+   * The time at which the quota of rate limit proofs resets, in milliseconds since the Unix epoch.
+   * Only set if the quota is exhausted.
+   */
   readonly waitingUntilMs?: number | undefined
 }

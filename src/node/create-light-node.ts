@@ -15,10 +15,12 @@ const createHost: CreateHost = (init, addressDialTimeout) =>
   })
 
 /**
- * Creates a light node, which connects to one of its service nodes and stays connected. Resolves without waiting for the
- * connection: {@link LightNode.state} shows when it is there, and calls wait for it.
+ * Creates a light node, which connects to one of its service nodes and stays connected.
  *
- * @throws an {@link InvalidArgumentError} for options that are invalid or conflict
+ * The promise resolves without waiting for a connection. You can use the clients right away,
+ * because their calls wait for one. {@link LightNode.state} shows the connection status.
+ *
+ * @throws an {@link InvalidArgumentError} if the options are invalid or conflict with each other
  * @throws an {@link UnsupportedError} if the browser is too old, or the runtime lacks `CustomEvent`
  *
  * @example

@@ -1,10 +1,13 @@
-/** Defaults of {@link StoreClient}; times in milliseconds. */
+/** The default options of {@link StoreClient}. Durations are in milliseconds. */
 export const STORE_DEFAULTS = {
-  /** For each page, including retries at other nodes. Both limits start again with progress. */
+  /**
+   * The timeout for each page, including retries on other nodes. Like `requestTimeoutMs`, it is an
+   * idle timeout that restarts on progress.
+   */
   timeoutMs: 30_000,
   requestTimeoutMs: 15_000,
   pageLimit: 100,
-  /** Of {@link StoreClient.page}. */
+  /** The number of messages that {@link StoreClient.page} returns. */
   size: 20,
   intervalMs: 3_000,
   overlapMs: 30_000,

@@ -21,29 +21,49 @@ export const CALL_OPTIONS: readonly string[] = [
 ]
 
 interface StoreCallOptions extends CallOptions<StoreProgress> {
-  /** `low`: other calls go first if the node or the link is busy. For work that nobody waits for. @default 'auto' */
+  /**
+   * The call's priority. Use `'low'` for background work, so that other calls go first when the
+   * store node or the connection is busy.
+   *
+   * @default 'auto'
+   */
   readonly priority?: 'auto' | 'low' | undefined
 }
 
-/** Options of the calls that read history. */
+/** Options for the methods that query history. */
 export interface WalkOptions extends StoreCallOptions {
-  /** `forward`: oldest message first; `backward`: newest first. @default 'forward' */
+  /**
+   * The order in which to read: `forward` starts with the oldest message, and `backward` with the
+   * newest.
+   *
+   * @default 'forward'
+   */
   readonly direction?: 'forward' | 'backward' | undefined
   /**
-   * Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most. Pages have fewer
-   * messages if they would exceed 15 MB, or take more than about five seconds on a slow link.
+   * The maximum number of messages per page, from 1 to 1000. Most store nodes return at most 100. A
+   * page has fewer messages if it would otherwise exceed 15 MB, or take more than about five
+   * seconds on a slow connection.
    *
-   * To save round trips, a forward query that continues from a `position` may request up to 100
+   * To save round trips, a forward query that resumes from a `position` may request up to 100
    * messages at once, even if this limit is lower.
    *
    * @default 100
    */
   readonly pageLimit?: number | undefined
-  /** Continue from here: a {@link MessagePage.position} of the same criteria and direction. `null` counts as not given. */
+  /**
+   * Resumes an earlier query. Pass a {@link MessagePage.position} from a query with the same
+   * criteria and direction. `null` is treated as unset.
+   */
   readonly position?: string | null | undefined
-  /** Peer id of the only node to ask. @default the best node, and others if it fails */
+  /**
+   * Restricts the call to the store node with this peer id. By default, the client uses the
+   * best-ranked node and fails over to the others.
+   */
   readonly peerId?: string | undefined
-  /** {@link readAhead}, {@link parallel} or {@link sources}. @default page by page */
+  /**
+   * How to fetch the pages: {@link readAhead}, {@link parallel} or {@link sources}. By default,
+   * they are fetched one at a time.
+   */
   readonly strategy?: WalkStrategy | undefined
   /** @deprecated Use `strategy`. */
   readonly walker?: WalkStrategy | undefined
@@ -51,74 +71,100 @@ export interface WalkOptions extends StoreCallOptions {
 
 /** Options of {@link StoreClient.queryPages}. The strategy determines the type of the pages. */
 export interface PagesOptions<Page extends MessagePage = MessagePage> extends WalkOptions {
-  /** {@link readAhead}, {@link parallel} or {@link sources}. @default page by page */
+  /**
+   * How to fetch the pages: {@link readAhead}, {@link parallel} or {@link sources}. By default,
+   * they are fetched one at a time.
+   */
   readonly strategy?: WalkStrategy<Page> | undefined
 }
 
 /** Options of {@link StoreClient.last}. */
 export type LastOptions = Omit<WalkOptions, 'direction' | 'position'>
 
-/** Options of {@link StoreClient.page}. Give at most one of `before`, `after` and `around`; without them, the page is the newest. `null` counts as not given. */
+/**
+ * Options of {@link StoreClient.page}. Pass at most one of `before`, `after` and `around`, or omit
+ * them all to get the newest page. `null` is treated as unset.
+ */
 export interface PageOptions
   extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId' | 'strategy'> {
-  /** Time limit of the whole call, in milliseconds. @default 30000 without progress */
+  /**
+   * The timeout for the whole call, in milliseconds. Defaults to an idle timeout of 30 s, which
+   * restarts whenever the call makes progress. A value that you set is a hard limit.
+   */
   readonly timeoutMs?: number | undefined
   /**
-   * The number of messages, 1 to 1000.
+   * The number of messages to return, from 1 to 1000.
    *
-   * For a size of up to 90, the next page takes at most one request for each shard, unless many
-   * messages have the same timestamp.
+   * With a size of 90 or less, loading the next page takes at most one request per shard, unless
+   * many messages share a timestamp.
    *
    * @default 20
    */
   readonly size?: number | undefined
-  /** The page ends before this anchor, time or message. */
+  /** Returns the page that ends just before this cursor, time or message. */
   readonly before?: PageTarget | null | undefined
-  /** The page starts after this anchor or message, or at this time. */
+  /** Returns the page that starts just after this cursor or message, or at this time. */
   readonly after?: PageTarget | null | undefined
-  /** Half of the page lies before this anchor, time or message. If history ends on one side, the other side fills the page. */
+  /**
+   * Returns a page centred on this cursor, time or message. If history ends on one side, the page
+   * is filled from the other.
+   */
   readonly around?: PageTarget | null | undefined
 }
 
-/** With a codec, `before`, `after` and `around` also take a decoded message. */
+/**
+ * Options of {@link StoreClient.page} when you pass a codec. In this case, `before`, `after` and
+ * `around` also accept a decoded message.
+ */
 export type DecodedPageOptions = Omit<PageOptions, 'before' | 'after' | 'around'> & {
   readonly [Name in 'before' | 'after' | 'around']?: DecodedTarget | null | undefined
 }
 
 /** Options of {@link StoreClient.count}. */
 export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId'> {
-  /** Time limit of the whole call, in milliseconds. @default 30000 without progress */
+  /**
+   * The timeout for the whole call, in milliseconds. Defaults to an idle timeout of 30 s, which
+   * restarts whenever the call makes progress. A value that you set is a hard limit.
+   */
   readonly timeoutMs?: number | undefined
-  /** Stop counting here. Each 100 messages take a request. @default Infinity */
+  /**
+   * The number at which to stop counting. Counting takes one request per 100 messages.
+   *
+   * @default Infinity
+   */
   readonly limit?: number | undefined
 }
 
 /** Options of {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {
   /**
-   * Where to start. After an anchor, a message or a time, you get what {@link StoreClient.page}
-   * would give you. `null` counts as not given.
+   * The point at which to start. Defaults to the criteria's `timeStart`, or else the current time.
+   * `null` is treated as unset.
    *
-   * After a page, you get every message from `page.start` on that the page does not contain. A late
-   * message that has its place before `page.start` is not delivered, because it belongs to the
-   * older page. If there was no older page, `follow` starts at the beginning of the page's
-   * criteria. Without a codec, that anchor is `page.beginning`.
+   * If you pass a cursor, a message or a time, you get the same messages as from
+   * {@link StoreClient.page}.
    *
-   * @default `timeStart` of the criteria, or now
+   * If you pass a page, you get every message from `page.start` onwards that isn't already in the
+   * page. A late message that sorts before `page.start` isn't delivered, because it belongs to the
+   * previous page. If there is no previous page, `follow` starts at the beginning of the page's
+   * criteria. On a page read without a codec, that cursor is `page.beginning`.
    */
   readonly after?: FollowStart | null | undefined
   /**
-   * A `FilterClient`. With it, the store is asked as soon as there is a new message. The criteria
-   * need `contentTopics`.
+   * A `FilterClient` that notifies `follow` of new messages, so that it can query the store right
+   * away. Requires `contentTopics` in the criteria.
    *
-   * While the filter works, the regular query runs only every 10 seconds by default. In between,
-   * `follow` asks for just the new messages whenever it is told about one, but at most twice a second.
+   * While the subscription is working, `follow` only polls every 10 seconds by default. In between,
+   * it fetches just the new messages whenever it is notified, at most twice a second.
    *
-   * A message can still take a few seconds if the store node limits the rate of requests, or if the
-   * topic is busy and the clocks of its senders differ.
+   * A message can still take a few seconds to arrive if the store node is rate limiting, or if the
+   * topic is busy and the senders' clocks differ.
    */
   readonly filter?: FollowFilter | undefined
-  /** Pause between two regular queries, in milliseconds. @default 3000, or 10000 while `filter` works */
+  /**
+   * The polling interval, in milliseconds. Defaults to 3 s, or to 10 s while the `filter`
+   * subscription is working.
+   */
   readonly intervalMs?: number | undefined
   /**
    * How far before the newest message to look for messages that arrive late, in milliseconds.
@@ -131,16 +177,17 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
 
 /** Options of {@link StoreClient.lookup} and {@link StoreClient.has}. */
 export interface LookupOptions extends StoreCallOptions {
-  /** Peer id of the only node to ask. */
+  /** Restricts the lookup to the store node with this peer id. */
   readonly peerId?: string | undefined
-  /** Peer ids of nodes not to ask. */
+  /** The peer ids of the store nodes to skip. */
   readonly exceptPeerIds?: readonly string[] | undefined
   /**
-   * Where to search for the messages if no node can look up hashes. Give content topics and times.
+   * The criteria to search with if no store node supports lookups by hash. Specify both content
+   * topics and a time range.
    *
-   * The topics also limit the call to their shards, so store nodes of other shards are not needed.
-   * You need not name them for that purpose if you pass the `messageHash` that `push` has returned,
-   * rather than a copy of it.
+   * The topics also restrict the call to their shards, so it doesn't need store nodes that serve
+   * other shards. The same restriction applies automatically if you pass the `messageHash` array
+   * that `push` returned, rather than a copy of it.
    */
   readonly within?: StoreCriteria | undefined
   /** The shard of the messages, for a caller that wants no search. @internal */
@@ -149,9 +196,15 @@ export interface LookupOptions extends StoreCallOptions {
 
 /** Options of {@link StoreClient}. */
 export interface StoreClientInit extends DeprecatedStoreInit {
-  /** Versions of the protocol, preferred one first. @default store-query 3.0.0, then store 2.0.0-beta4 */
+  /**
+   * The store protocol versions to use, in order of preference. Defaults to store-query 3.0.0, then
+   * store 2.0.0-beta4.
+   */
   readonly protocols?: readonly StoreProtocol[] | undefined
-  /** Time limit for one request to one node, in milliseconds. @default 15000 without progress */
+  /**
+   * The timeout for a single request to one store node, in milliseconds. Defaults to an idle
+   * timeout of 15 s, which restarts whenever the request makes progress.
+   */
   readonly requestTimeoutMs?: number | undefined
   /** Replaces the clock and timers in tests. @internal */
   readonly platform?: Partial<StorePlatform> | undefined

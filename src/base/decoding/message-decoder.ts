@@ -16,10 +16,10 @@ import type { StoredMessage } from '../message/message.ts'
 /** An error may quote a stranger's payload. */
 const MAX_ERROR_LENGTH = 300
 
-/** The options of a call, as far as decoding reads them. */
+/** The call options that affect decoding. */
 export interface DecoderOptions {
   readonly codec?: MaybeCodec | undefined
-  /** Takes {@link DecodeProgress} too if there is a codec. */
+  /** The progress callback. If there is a codec, it also receives {@link DecodeProgress} events. */
   readonly onProgress?: ((event: never) => void) | undefined
 }
 

@@ -1,4 +1,4 @@
-/** A range of time in nanoseconds: `from` is inclusive, `to` is not. */
+/** A time range in nanoseconds, from `from` (inclusive) to `to` (exclusive). */
 export interface TimeRange {
   readonly from: bigint
   readonly to: bigint

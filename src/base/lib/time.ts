@@ -25,12 +25,13 @@ const UNIT_BY_DIGITS: Readonly<Record<number, string>> = {
 export type TimeInput = bigint | Date
 
 /**
- * Converts a time to nanoseconds since the Unix epoch, without loss of precision. Warns once if a `bigint` looks like another unit.
+ * Converts a time to nanoseconds since the Unix epoch, without loss of precision. Warns once if a
+ * `bigint` appears to be in a different unit.
  *
- * @param time - nanoseconds as a `bigint`, or a `Date` (milliseconds)
- * @param parameter - the name of the argument, for errors
- * @throws an {@link InvalidArgumentError} for anything else, an invalid `Date`, or a time that does
- * not fit into 64 bits
+ * @param time - a `Date`, or a `bigint` in nanoseconds
+ * @param parameter - the argument name to use in error messages
+ * @throws an {@link InvalidArgumentError} if `time` has another type, is an invalid `Date`, or
+ * doesn't fit in 64 bits
  */
 export function toNanoseconds(time: TimeInput, parameter: string): bigint {
   let nanoseconds: bigint
@@ -54,7 +55,7 @@ export function toNanoseconds(time: TimeInput, parameter: string): bigint {
 /**
  * Converts milliseconds since the Unix epoch to nanoseconds. Drops fractions of a millisecond.
  *
- * @throws an {@link InvalidArgumentError} unless it is a finite number
+ * @throws an {@link InvalidArgumentError} if the argument isn't a finite number
  */
 export function fromMilliseconds(milliseconds: number): bigint {
   if (!Number.isFinite(milliseconds)) {

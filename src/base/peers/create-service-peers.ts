@@ -14,16 +14,18 @@ import {
 import type { ManagedServicePeers } from './service-peers.ts'
 
 /**
- * Creates service peers over a libp2p that the caller made and keeps. Registers the metadata handler, without which the
- * reference nodes disconnect a client, so call it before the first dial.
+ * Creates the service peers that the clients need, on top of a libp2p instance that you create and
+ * manage yourself. Call it before the first dial, because it registers the metadata handler, and
+ * the reference nodes disconnect clients that don't have one.
  *
- * Any transport of that libp2p is used, but websockets first, and no relayed connections.
+ * It can use any of the instance's transports, but prefers WebSockets and never uses relayed
+ * connections.
  *
- * In browsers, libp2p's default connection gater refuses loopback and plain ws. Addresses are checked here, so yours may allow
- * all of them.
+ * In browsers, libp2p's default connection gater blocks loopback and plain `ws://` addresses. The
+ * service peers check addresses themselves, so your gater can allow all of them.
  *
- * @throws an {@link InvalidArgumentError} for options that are invalid or conflict
- * @throws an {@link UnsupportedError} if the libp2p is older than 3.0
+ * @throws an {@link InvalidArgumentError} if the options are invalid or conflict with each other
+ * @throws an {@link UnsupportedError} if the libp2p version is older than 3.0
  *
  * @example
  * ```ts

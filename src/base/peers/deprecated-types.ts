@@ -1,4 +1,4 @@
-/** The options that `network` has replaced. */
+/** Deprecated options that were replaced by `network`. */
 export interface NetworkOptions {
   /** @deprecated Use `network: { clusterId, shards }`. */
   readonly clusterId?: number | undefined
@@ -8,17 +8,17 @@ export interface NetworkOptions {
   readonly pubsubTopics?: readonly string[] | undefined
 }
 
-/** The callbacks that `onDelivery` has replaced. */
+/** Deprecated callbacks that were replaced by `onDelivery`. */
 export interface DeprecatedPeerRequest {
-  /** @deprecated Use `onDelivery`, with the state `sent`. */
+  /** @deprecated Use `onDelivery` instead, and check for the `sent` state. */
   readonly onWrite?: (() => void) | undefined
-  /** @deprecated Use `onDelivery`, with the state `accepted`. */
+  /** @deprecated Use `onDelivery` instead, and check for the `accepted` state. */
   readonly onRead?: (() => void) | undefined
-  /** @deprecated Use `onDelivery`, with the state `not-sent`. */
+  /** @deprecated Use `onDelivery` instead, and check for the `not-sent` state. */
   readonly onUnread?: (() => void) | undefined
 }
 
-/** Earlier names of the methods of {@link ServicePeers}. */
+/** Deprecated names for methods of {@link ServicePeers}. */
 export interface DeprecatedServicePeers {
   /** @deprecated Use `waitForConnection`. */
   reach?(signal: AbortSignal): Promise<void>

@@ -15,7 +15,7 @@ import type { NodeStorage } from './model/node-cache.ts'
 import type { NodeEvent } from './model/node-event.ts'
 import { warnAboutUnknown } from './unknown-options.ts'
 
-/** Defaults of {@link ServicePeersOptions}; times in milliseconds. */
+/** The default values of {@link ServicePeersOptions}. Durations are in milliseconds. */
 export const PEER_DEFAULTS = {
   dialTimeoutMs: 10_000,
   metadataTimeoutMs: 5_000,
@@ -45,43 +45,67 @@ export type Dialer = DialingLibp2p
 
 /** Options of {@link createServicePeers}. */
 export interface ServicePeersOptions extends NetworkOptions {
-  /** The cluster, and how its traffic is sharded. @default as stated by the first service node that answers */
+  /**
+   * The network's cluster and shards. Defaults to the ones reported by the first service node that
+   * responds.
+   */
   readonly network?: Network | undefined
   /**
-   * Multiaddrs or websocket URLs of the service nodes, in order of preference. Required unless the
-   * network has a `discovery`. One string may hold several addresses, separated by commas or line
-   * ends, and comments that start with `#` or `//` and run to the end of their line.
+   * The service nodes' WebSocket URLs or multiaddrs, in order of preference. Required unless the
+   * network has a `discovery` setting.
    *
-   * Addresses with the same peer id belong to one node. Outside browsers, a multiaddr may be plain
-   * TCP, as in `/dns4/a.example/tcp/60000`. It is dialed only after the node's websocket addresses
-   * have failed.
+   * A single string can contain several addresses, separated by commas or line breaks. It can also
+   * contain comments, which start with `#` or `//` and run to the end of the line.
    *
-   * If an address has a peer id, the connection fails unless the server proves that it has the
-   * matching key. That includes a peer id in the middle, as in `wss://a.example/p2p/16Uiu2…/waku`.
-   * An address with a damaged peer id is refused. A URL that ends in `/p2p/` has no peer id, so no
-   * key is checked, and a warning is printed.
+   * Addresses with the same peer id are treated as one node. Outside browsers, you can also use a
+   * plain TCP multiaddr, such as `/dns4/a.example/tcp/60000`. It is only dialed after the node's
+   * WebSocket addresses have failed.
+   *
+   * If an address includes a peer id, the connection fails unless the server proves that it has the
+   * matching key. This also applies to a peer id in the middle of a URL, as in
+   * `wss://a.example/p2p/16Uiu2…/waku`. An address with a malformed peer id is rejected. A URL that
+   * ends in `/p2p/` has no peer id, so the key isn't checked and a warning is printed.
    */
   readonly serviceNodes?: readonly string[] | undefined
-  /** Where to remember nodes that were found and answered, for the next start. @default `localStorage` in a page, else nowhere */
+  /**
+   * Where to cache discovered service nodes that have responded, for use on the next start.
+   * Defaults to `localStorage` in a web page. In other environments, nothing is cached by default.
+   */
   readonly nodeStorage?: NodeStorage | undefined
   /**
-   * Allows addresses of private networks. Loopback is always allowed.
+   * Whether to allow addresses on private networks. Loopback addresses are always allowed.
    *
-   * With your own libp2p, an address without a host, such as a `/dnsaddr` address, counts as
-   * private.
+   * If you use your own libp2p instance, an address without a host, such as a `/dnsaddr` address,
+   * counts as private.
    *
    * @default false
    */
   readonly allowPrivateAddresses?: boolean | undefined
   /** Timeout for dialing one address, in milliseconds. @default 10000 */
   readonly dialTimeoutMs?: number | undefined
-  /** Timeout for asking a node for its cluster, in milliseconds. A node that does not answer is used. @default 5000 */
+  /**
+   * The timeout for asking a service node for its cluster, in milliseconds. If the request times
+   * out, the node is used anyway.
+   *
+   * @default 5000
+   */
   readonly metadataTimeoutMs?: number | undefined
-  /** Concurrent requests to one node for one service; others wait. Nodes accept about two hundred streams. @default 32 */
+  /**
+   * The maximum number of concurrent requests per service node and service. Additional requests are
+   * queued. Service nodes accept about 200 streams.
+   *
+   * @default 32
+   */
   readonly maxRequestsPerPeer?: number | undefined
-  /** Gets a warning when a node starts to fail, `info` when it works again, and each event as `debug`. @default nothing is logged */
+  /**
+   * A logger that receives a warning when a service node starts failing, an `info` message when it
+   * recovers, and a `debug` message for every event. By default, nothing is logged.
+   */
   readonly logger?: Logger | undefined
-  /** Called when a dial, a connection or a request has ended. Errors that it throws are printed, and harm nothing. */
+  /**
+   * Called whenever a dial, a connection or a request ends. Errors thrown by this callback are
+   * printed and otherwise ignored.
+   */
   readonly onEvent?: ((event: NodeEvent) => unknown) | undefined
 }
 

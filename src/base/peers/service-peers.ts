@@ -12,13 +12,18 @@ import type { PushHost } from './push-host.ts'
 
 /** A service node as a client sees it. */
 export interface ServicePeer {
-  /** Peer id, or the address as long as no peer id is known. */
+  /** The node's peer id, or its address if the peer id isn't known yet. */
   readonly peerId: string
-  /** How long the next request has to wait because the node has answered that there were too many, in milliseconds. @default 0 */
+  /**
+   * How long the next request has to wait because the node responded with "too many requests", in
+   * milliseconds.
+   *
+   * @default 0
+   */
   readonly retryAfterMs?: number | undefined
   /** The queue that all clients share. @internal */
   readonly pace?: Pace | undefined
-  /** The shards that the node says it serves. Undefined or empty: it does not say. */
+  /** The shards that the node advertises. Undefined or empty if it hasn't reported any. */
   readonly shards?: readonly number[] | undefined
   /** The node's place among those that the app has listed. Undefined if it was discovered. @internal */
   readonly listIndex?: number | undefined
@@ -39,9 +44,12 @@ export interface ServicePeer {
   recheck?(once?: Probe): void
   /** Moves the node back in the ranking: a call has given up on it, or it lacks a message that another node has. @internal */
   demote?(reason: 'silent' | 'lacking'): void
-  /** The likely cause, while the node keeps ending its connections. */
+  /** An error describing the likely cause, set while the node keeps dropping its connections. */
   readonly dropError?: Error | undefined
-  /** Tells whether this node was ever known by an id: its peer id, or its address. @default compares `peerId` */
+  /**
+   * Checks whether this node has ever been known by the given peer id or address. If this method is
+   * absent, callers compare the id with `peerId`.
+   */
   hasId?(peerId: string): boolean
 }
 
@@ -51,23 +59,35 @@ export function hasId(peer: ServicePeer, peerId: string): boolean {
 }
 
 /**
- * How far a request got. `not-sent`: the node has read nothing. `sent`: bytes have left, but the node might not read them.
- * `accepted`: the node has agreed to read them.
+ * How far a request has progressed.
+ *
+ * - `not-sent`: the service node hasn't read any of it.
+ * - `sent`: bytes have been written, but the node might not read them.
+ * - `accepted`: the node has agreed to read them.
  */
 export type DeliveryState = 'not-sent' | 'sent' | 'accepted'
 
-/** A request on a stream of its own. */
+/** A request to a service node, sent on its own stream. */
 export interface PeerRequest extends DeprecatedPeerRequest {
   /** Protocol ids, in order of preference. */
   readonly protocols: readonly string[]
-  /** Encodes the request for one of the protocols; called again with the next one if the node does not speak the first. */
+  /**
+   * Encodes the request for the given protocol. If the service node doesn't support that protocol,
+   * this is called again with the next one.
+   */
   readonly encode: (protocol: string) => Uint8Array
-  /** Largest response that is read, in bytes. */
+  /** The maximum size of the response, in bytes. */
   readonly maxResponseBytes: number
-  /** Allows sending the request a second time if its stream breaks, although the node may have read it. @default false */
+  /**
+   * Whether the request can be sent a second time if its stream breaks, even though the service
+   * node may have read it.
+   *
+   * @default false
+   */
   readonly isIdempotent?: boolean | undefined
   /**
-   * Called whenever the state changes. It starts at `not-sent`, and returns to it if the node turns out to have read nothing.
+   * Called whenever the delivery state changes. The state starts as `not-sent`, and goes back to
+   * `not-sent` if it turns out that the service node read nothing.
    */
   readonly onDelivery?: ((state: DeliveryState) => void) | undefined
   /** Learns how the link carries the request. @internal */
@@ -94,7 +114,7 @@ export interface PeerRequest extends DeprecatedPeerRequest {
 
 /** The response to a {@link PeerRequest}. */
 export interface PeerResponse {
-  /** The protocol that was spoken. */
+  /** The id of the negotiated protocol. */
   readonly protocol: string
   readonly bytes: Uint8Array<ArrayBuffer>
   /** True if the request was sent twice, so the node may have treated it as a duplicate. @default false */
@@ -115,11 +135,14 @@ export function decodeOnce<T>(
 }
 
 /**
- * The service nodes that clients send their requests to. A light node has them, and {@link createServicePeers} creates them over
- * any libp2p.
+ * The set of service nodes that clients send their requests to. A light node provides one, and
+ * {@link createServicePeers} creates one on top of any libp2p instance.
  */
 export interface ServicePeers extends DeprecatedServicePeers {
-  /** Largest encoded message that the network relays, in bytes. Undefined: 149 KiB. */
+  /**
+   * The maximum size of an encoded message that the network relays, in bytes. If undefined, the
+   * limit is 149 KiB.
+   */
   readonly maxMessageBytes?: number | undefined
   /** Aborted with a {@link ClosedError} by `close()`, for calls that wait for something other than a node. @internal */
   readonly closing?: AbortSignal | undefined
@@ -128,58 +151,69 @@ export interface ServicePeers extends DeprecatedServicePeers {
   /** Begins the event of an exchange on a stream of its own. Undefined if the peer is no service node. @internal */
   traceStream?(peerId: string, protocol: string): RequestTrace | undefined
   /**
-   * Returns the network in use. If it was not configured, the first node that answers decides. Waits until a node is known.
+   * Returns the network in use, waiting until a service node is known. If no network was
+   * configured, it is taken from the first node that responds.
    *
-   * @throws a {@link NoUsablePeerError} if it was not configured and no node answers, or no node
-   * can be found
+   * @throws a {@link NoUsablePeerError} if no node can be found, or if no network was configured
+   * and no node responds
    */
   network(signal: AbortSignal): Promise<NetworkConfig>
   /**
-   * Resolves once a node is connected, or no node can be reached. While the platform is offline, it waits. Call it before
-   * {@link ServicePeers.candidates}, so that a silent node does not delay the request.
+   * Waits until a service node is connected or none can be reached. It keeps waiting while the
+   * device is offline. Call it before {@link ServicePeers.candidates}, so that an unresponsive node
+   * doesn't delay the request.
    *
-   * @param protocols - if no connected node speaks one of these, the network's lists are searched for one that does
-   * @throws the signal's own reason, {@link ClosedError}
+   * @param protocols - the protocols that you need. If no connected node supports any of them, the
+   * network's node lists are searched for one that does
+   * @throws a {@link ClosedError} if the service peers are closed
+   * @throws the signal's reason if the call is aborted
    */
   waitForConnection?(signal: AbortSignal, protocols?: readonly string[]): Promise<void>
   /**
-   * Returns all nodes, best first: connected nodes, then those that served well recently, then untried ones. Recent failures move
-   * a node back for some minutes. Last come nodes that are rate limited, then those that lack the protocols, then those that
-   * cannot be used at all.
+   * Returns all service nodes, best first: connected nodes, then recently successful ones, then
+   * untried ones. A failure lowers a node's rank for a few minutes. The list ends with rate-limited
+   * nodes, then nodes that don't support the protocols, and finally unusable ones.
    *
-   * @param protocols - the protocols that the node should speak; omit them to accept any node
+   * @param protocols - the protocols that a node should support. Omit this to accept any node
    */
   candidates(protocols?: readonly string[]): readonly ServicePeer[]
   /**
-   * Reports whether a node's response was good, for the ranking in {@link ServicePeers.candidates}. Failures of
-   * {@link ServicePeers.request} itself are counted already.
+   * Reports whether a service node's response was valid, which affects its rank in
+   * {@link ServicePeers.candidates}. You don't need to report failures of
+   * {@link ServicePeers.request} itself.
    *
-   * @param protocols - the protocols of the request
-   * @param error - omit it if the response was good
+   * @param protocols - the request's protocols
+   * @param error - the problem with the response. Omit this if the response was valid
    */
   reportResult?(peer: ServicePeer, protocols: readonly string[], error?: Error): void
   /**
-   * Sends a request to a node and returns its response. Dials the node first if it is not connected. Unlike the calls of the clients,
-   * it does not slow down for a busy node.
+   * Sends a request to a service node and returns its response, dialing the node first if
+   * necessary. Unlike the clients' methods, it doesn't back off when the node is busy.
    *
    * @throws a {@link ConnectionError}, {@link AddressError}, {@link ClusterMismatchError},
-   * {@link UnsupportedError}, {@link LimitExceededError}, {@link ProtocolViolationError},
-   * {@link ClosedError}, or the signal's own reason
+   * {@link UnsupportedError}, {@link LimitExceededError}, {@link ProtocolViolationError} or
+   * {@link ClosedError} if the request fails
+   * @throws the signal's reason if the request is aborted
    */
   request(
     peer: ServicePeer,
     request: PeerRequest,
     signal: AbortSignal
   ): Promise<PeerResponse & ServicePeer>
-  /** Calls a listener when nodes were added or their state may have changed. Returns a function that removes the listener. */
+  /**
+   * Calls the listener when service nodes are added or their state may have changed. Returns an
+   * unsubscribe function.
+   */
   onChange?(listener: () => void): () => void
   /**
-   * Opens a stream for protocols that exchange more than one request and response. Dials the node first if it is not connected.
+   * Opens a stream for a protocol that exchanges more than one request and response, dialing the
+   * service node first if necessary.
    *
-   * @param signal - ends the opening, not the stream
-   * @returns the stream. If there is only one protocol, the first write may travel with its negotiation: a node that does not
-   * speak it then resets the stream with an `UnsupportedProtocolError`
-   * @throws as {@link ServicePeers.request}
+   * @param signal - aborts opening the stream. It has no effect once the stream is open
+   * @returns the stream. If you pass a single protocol, the first write may be sent along with the
+   * protocol negotiation. A node that doesn't support the protocol then resets the stream with an
+   * `UnsupportedProtocolError`.
+   * @throws the same errors as {@link ServicePeers.request}
    */
   openStream?(peer: ServicePeer, protocols: readonly string[], signal: AbortSignal): Promise<Stream>
 }
@@ -189,81 +223,119 @@ export interface ClientComponents {
   readonly servicePeers: ServicePeers
 }
 
-/** The part of libp2p that serves protocols in which nodes open streams to us, such as sync and filter. */
+/**
+ * The part of libp2p that is needed for protocols in which the service node opens the stream, such
+ * as sync and filter.
+ */
 export type StreamHost = Pick<Libp2p, 'handle' | 'unhandle' | 'getConnections' | 'peerStore'>
 
-/** A service node that is known, and whether it is used. */
+/** A known service node and its current status. */
 export interface KnownPeer {
-  /** The peer id; its address as long as no peer id is known; or the name of a record that cannot be read. */
+  /**
+   * The node's peer id, or its address if the peer id isn't known yet. For an unreadable discovery
+   * record, this is the record's name.
+   */
   readonly peerId: string
   /** The addresses that may be dialed. */
   readonly multiaddrs: readonly string[]
-  /** `app`: it was given. `cache`: it has answered on an earlier visit. Otherwise the name of the {@link NodeSource}. */
+  /**
+   * Where the node came from: `app` if you configured it, `cache` if it responded on an earlier
+   * visit, or else the name of the {@link NodeSource} that found it.
+   */
   readonly source: string
   readonly isConnected: boolean
-  /** The services that the node offers, according to its source until it is connected. Undefined if they are unknown. */
+  /**
+   * The services that the node offers, or undefined if they are unknown. Until the node is
+   * connected, the list comes from its source.
+   */
   readonly services: readonly Service[] | undefined
-  /** Why it is not used, such as an address that cannot be opened from here, or the last failed dial. */
+  /**
+   * The reason why the node isn't being used, such as an address that can't be opened in this
+   * environment, or the error from the last failed dial.
+   */
   readonly error?: Error
-  /** The last outcome and the recent duration of each service that was used. Undefined until one was. */
+  /**
+   * The latest outcome and recent request duration for each service that has been used. Undefined
+   * until a service has been used.
+   */
   readonly health?: Readonly<Partial<Record<Service, ServiceHealth>>>
 }
 
-/** Requests to one node for one service. */
+/** The queue of requests for one service on one service node. */
 export interface RequestQueue {
   readonly peerId: string
-  /** `light-push`, `store`, `sync`, or a protocol id. */
+  /** The service that the requests are for: `light-push`, `store`, `sync`, or a protocol id. */
   readonly service: string
-  /** Running requests. */
+  /** The number of requests in flight. */
   readonly running: number
-  /** Waiting requests, at most 4096; further ones reject with {@link LimitExceededError}. Of the new pushes, only the oldest 16 are counted. */
+  /**
+   * The number of queued requests. At most 4096 can be queued, and any more reject with a
+   * {@link LimitExceededError}. For pushes that haven't been attempted yet, only the oldest 16 are
+   * counted.
+   */
   readonly waiting: number
 }
 
-/** Service peers over a libp2p, with their state. Close them when they are no longer needed. */
+/**
+ * Service peers that run on a libp2p instance and expose their state. Call `close()` when you no
+ * longer need them.
+ */
 export interface ManagedServicePeers extends ServicePeers {
-  /** All known nodes: where each comes from, and why it is or is not used. */
+  /** All known service nodes, including where each came from and why it is or isn't being used. */
   readonly peers: readonly KnownPeer[]
-  /** Why the last search for nodes could not read a source of the network. */
+  /** The error from the last node discovery, if it couldn't read one of the network's sources. */
   readonly discoveryError: Error | undefined
-  /** See {@link NodeState.networkError}. */
+  /** Set if service nodes disagree about the network. See {@link NodeState.networkError}. */
   readonly networkError?: Error | undefined
-  /** The queues that are not empty. */
+  /** The request queues that aren't empty. */
   readonly queues: readonly RequestQueue[]
   /** True while a usable node is connected. */
   readonly isConnected: boolean
-  /** True while a node that offers a service is connected, or all usable nodes are. */
+  /**
+   * True once a node that offers a service is connected, or all usable nodes are connected. It
+   * becomes false again if that no longer holds.
+   */
   readonly isSettled: boolean
-  /** The services that the connected nodes offer. Undefined as long as none is known and a node may still list some. */
+  /**
+   * The services that the connected nodes offer. Undefined while no services are known but a node
+   * may still report some.
+   */
   readonly services: readonly Service[] | undefined
-  /** Why each node cannot be used. Undefined as long as one can. */
+  /**
+   * The reason why each service node is unusable. Undefined as long as at least one node is usable.
+   */
   readonly refusals: readonly PeerFailure[] | undefined
   /**
-   * Connects to nodes until {@link ManagedServicePeers.isSettled}.
+   * Connects to service nodes until {@link ManagedServicePeers.isSettled} is true.
    *
-   * @throws a {@link NoUsablePeerError}, {@link ClosedError}, or the signal's own reason
+   * @throws a {@link NoUsablePeerError} if no node can be used
+   * @throws a {@link ClosedError} if the service peers are closed
+   * @throws the signal's reason if the call is aborted
    */
   connect(signal: AbortSignal): Promise<void>
   /**
-   * Connects to a node that offers a service.
+   * Connects to a node that offers the given service.
    *
    * @param onFailure - called when a node fails
-   * @throws as {@link ManagedServicePeers.connect}
+   * @throws the same errors as {@link ManagedServicePeers.connect}
    */
   find(
     service: Service,
     signal: AbortSignal,
     onFailure: (failure: PeerFailure) => void
   ): Promise<ServicePeer>
-  /** See {@link LightNode.addServiceNode}. */
+  /** Adds a service node. See {@link LightNode.addServiceNode}. */
   add(address: string): void
-  /** See {@link LightNode.dial}. */
+  /** Adds a service node and connects to it. See {@link LightNode.dial}. */
   dial(address: string, signal: AbortSignal): Promise<ServicePeer>
-  /** See {@link LightNode.removeServiceNode}. */
+  /** Removes a service node. See {@link LightNode.removeServiceNode}. */
   remove(node: string): boolean
-  /** Restarts the running dials, because the network may have changed. */
+  /** Restarts any dials in progress. Call it when the device's network may have changed. */
   redial(): void
   onChange(listener: () => void): () => void
-  /** Rejects all running calls with {@link ClosedError}. Safe to call again. */
+  /**
+   * Closes the service peers, rejecting all pending calls with a {@link ClosedError}. It is safe to
+   * call this more than once.
+   */
   close(): Promise<void>
 }

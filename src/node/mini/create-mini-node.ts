@@ -3,13 +3,16 @@ import { startNode } from '../start-node.ts'
 import { createMiniHost } from './mini-host.ts'
 
 /**
- * Creates the same light node as `waku-light/node`, without `createLibp2p`. Resolves without waiting for the connection:
- * {@link LightNode.state} shows when it is there, and calls wait for it.
+ * Creates the same light node as `waku-light/node`, but on a smaller network layer that doesn't use
+ * `createLibp2p`.
  *
- * `streamHost` has only what its type lists. There is no debug log, and `newStream` has no progress events. Like libp2p, the host checks
- * the peer id in an address.
+ * The promise resolves without waiting for a connection. You can use the clients right away,
+ * because their calls wait for one. {@link LightNode.state} shows the connection status.
  *
- * @throws an {@link InvalidArgumentError} for options that are invalid or conflict
+ * `streamHost` only has the members in its type. There is no debug log, and `newStream` emits no
+ * progress events. As with libp2p, the peer id in an address is verified.
+ *
+ * @throws an {@link InvalidArgumentError} if the options are invalid or conflict with each other
  *
  * @example
  * ```ts

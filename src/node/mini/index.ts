@@ -1,5 +1,6 @@
 /**
- * `waku-light/node/mini`: the light node of `waku-light/node` on a small host that only dials, for a smaller download.
+ * `waku-light/node/mini`: the same light node as `waku-light/node`, but built on a minimal
+ * dial-only network layer for a smaller download.
  *
  * @packageDocumentation
  */

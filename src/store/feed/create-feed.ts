@@ -21,14 +21,17 @@ import type { FeedSettings } from './follow-list.ts'
 import type { FeedFor, FeedOptions, Infer, TwoWayFeed } from './types.ts'
 
 /**
- * Lists the newest messages, adds new ones as they arrive, and loads older ones on request. It
- * reads only while it has a subscriber, so there is nothing to close.
+ * Creates a live list that starts with the newest messages, adds new ones as they arrive, and loads
+ * older ones on demand. The feed only reads while it has a subscriber, so there is nothing to
+ * close.
  *
- * With `around`, it opens anywhere in history, as for a permalink, and returns a {@link TwoWayFeed}.
+ * Pass `around` to open the feed anywhere in history, for example for a permalink. You then get a
+ * {@link TwoWayFeed}.
  *
  * @template Given - inferred from `options`. If you specify `T`, the result is a plain {@link Feed}
- * @param store - without one, the feed only shows `initialPage`, as when rendering on a server
- * @throws an {@link InvalidArgumentError}
+ * @param store - the client to read from. If it is null or undefined, the feed only shows
+ * `initialPage`, which is useful for server rendering
+ * @throws an {@link InvalidArgumentError} if an argument is invalid
  *
  * @example
  * ```ts

@@ -6,46 +6,64 @@ import type { DecodedPage } from '../paging/decoded-page.ts'
 
 /** Options of {@link createFeed}. */
 export interface FeedOptions<T> extends Pick<FollowOptions, 'filter' | 'strategy'> {
-  /** Turns payloads into your data. Messages that it cannot decode are skipped. */
+  /** The codec that decodes payloads into your data. Messages that fail to decode are skipped. */
   readonly codec: Codec<T, never>
-  /** The number of messages at first, and for each `loadOlder`. At most 1,000. @default 20 */
+  /**
+   * The number of messages to load initially and on each `loadOlder` call, up to 1,000.
+   *
+   * @default 20
+   */
   readonly pageSize?: number | undefined
   /**
    * Opens the feed at a cursor, a date or a message instead of at the newest page. The feed goes
    * live once `loadNewer` has reached the end.
    */
   readonly around?: DecodedTarget | null | undefined
-  /** A page to show at once, such as one from your server. A page of other topics is ignored. */
+  /**
+   * A page to show immediately, such as one that your server rendered. It is ignored if it contains
+   * messages from other topics.
+   */
   readonly initialPage?: DecodedPage<NoInfer<T>> | null | undefined
 }
 
-/** What a feed shows. It is frozen, and stays the same object until something changes. */
+/** A frozen snapshot of a feed. You get the same object until something changes. */
 export interface FeedState<T> {
-  /** Oldest first, each once. */
+  /** The loaded messages, oldest first and without duplicates. */
   readonly messages: readonly DecodedMessage<T>[]
-  /** `loading` until the first page, and then `ready`, even in an outage. `failed` if no retry can help. */
+  /**
+   * The feed's status: `loading` until the first page arrives, then `ready`, even during an outage.
+   * It is `failed` after an error that retrying can't fix.
+   */
   readonly status: 'loading' | 'ready' | 'failed'
-  /** True if history goes on before the first message. */
+  /** Whether there are older messages to load. */
   readonly hasOlder: boolean
   /** True while {@link Feed.loadOlder} is waiting for its page. */
   readonly isLoadingOlder: boolean
-  /** True while a feed that was opened with `around` has not reached the end. It isn't live then. */
+  /**
+   * Whether there are newer messages to load, in a feed that was opened with `around`. The feed
+   * isn't live while this is true.
+   */
   readonly hasNewer?: boolean
   /** True while {@link Feed.loadNewer} is waiting for its page. */
   readonly isLoadingNewer?: boolean
-  /** Why reading fails at the moment, or why an empty list has skipped messages. */
+  /**
+   * The current read error, or the decoding error if the list is empty because its messages were
+   * skipped.
+   */
   readonly error: (Error & { readonly code?: string }) | undefined
 }
 
-/** A live list of messages. None of its functions needs `this`. */
+/** A live list of messages. Its functions don't use `this`, so you can destructure them. */
 export interface Feed<T> {
-  /** Calls a listener at once, and after each change. Returns a function that unsubscribes it. */
+  /** Calls the listener immediately and after each change. Returns an unsubscribe function. */
   readonly subscribe: (listener: (state: FeedState<T>) => void) => () => void
   /** Returns the current state. */
   readonly getState: () => FeedState<T>
   /**
-   * Adds one page of older messages if `hasOlder` is true. Concurrent calls share that page. Waits
-   * through outages, and never rejects. Resolves without the page if the feed fails or has no subscriber.
+   * Loads one page of older messages if `hasOlder` is true. Concurrent calls share the same page.
+   *
+   * The promise waits out an outage and never rejects. If the feed fails or has no subscribers, it
+   * resolves without loading the page.
    */
   readonly loadOlder: () => Promise<void>
   /** Like {@link Feed.loadOlder}, but adds a page of newer messages if `hasNewer` is true. */
@@ -73,8 +91,11 @@ export interface TwoWayFeed<T> extends Feed<T> {
 export type Infer<Given> = [Given] extends [unknown] ? unknown : Given
 
 /**
- * A {@link TwoWayFeed} if the options are known to have `around`. Options of a generic type meet the condition, so a mock of
- * `createFeed` may return a plain {@link Feed}. Without `object`, options that lack `around` would not meet it.
+ * The return type of `createFeed`: a {@link TwoWayFeed} if the options are known to include
+ * `around`, and a {@link Feed} otherwise.
+ *
+ * Generic options satisfy the condition below, so a mock of `createFeed` can return a plain feed.
+ * The `object &` makes options without `around` satisfy it too.
  */
 export type FeedFor<T, Given> =
   IsOptional<Given> extends object & { around?: true | undefined } ? Feed<T> : TwoWayFeed<T>

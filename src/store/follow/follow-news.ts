@@ -19,9 +19,11 @@ const MAX_PUSHED = 1_000
 const MAX_PUSHED_BYTES = 5_000_000
 const RESUBSCRIBING = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
 
-/** Tells {@link StoreClient.follow} of new messages. `FilterClient` implements this interface. */
+/**
+ * Notifies {@link StoreClient.follow} of new messages. `FilterClient` implements this interface.
+ */
 export interface FollowFilter {
-  /** See `FilterClient.subscribe`. */
+  /** Subscribes to live messages. See `FilterClient.subscribe`. */
   subscribe(
     criteria: {
       readonly contentTopics: readonly string[]
@@ -32,7 +34,10 @@ export interface FollowFilter {
   ): Promise<{
     readonly state: {
       readonly missingTopics: readonly string[]
-      /** The nodes that push. They are asked for messages that the store node in use lacks. */
+      /**
+       * The peer ids of the service nodes that deliver this subscription. `follow` asks them for
+       * any messages that its current store node is missing.
+       */
       readonly peerIds?: readonly string[] | undefined
     }
     /** Calls the listener when `state` changes. */

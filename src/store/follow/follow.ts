@@ -31,12 +31,13 @@ const SLOW_MS = 20_000
 /** Catching up in steps goes on while each step is this much shorter than the one before. */
 const MIN_GAIN_MS = 1_000
 
-/** Progress events of {@link StoreClient.follow}. Later versions may add new kinds. */
+/** The progress events of {@link StoreClient.follow}. Later versions may add new event types. */
 export type FollowProgress =
   | StoreProgress
   /**
-   * Every message that the node sent was delivered. The next query follows after the interval. If `completeness` is
-   * `unverifiable`, the node may have more. With the option `filter`, `isLive` says whether new messages come at once.
+   * All messages that the store node returned have been delivered, and the next query runs after
+   * the polling interval. If `completeness` is `unverifiable`, the node may have more. If you
+   * passed the `filter` option, `isLive` tells you whether new messages arrive immediately.
    */
   | ProgressEvent<
       'store:caught-up',
@@ -46,10 +47,13 @@ export type FollowProgress =
         readonly isLive?: boolean
       }
     >
-  /** A query failed and will be repeated. */
+  /** A query failed and will be retried. */
   | ProgressEvent<'store:follow-failed', { readonly error: Error; readonly retryInMs: number }>
 
-/** Where {@link StoreClient.follow} starts: after a page of {@link StoreClient.page}, an anchor, a message or a time. */
+/**
+ * The starting point for {@link StoreClient.follow}: a page returned by {@link StoreClient.page}, a
+ * cursor, a message or a time.
+ */
 export type FollowStart =
   | DecodedTarget
   | {

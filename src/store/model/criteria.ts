@@ -9,11 +9,14 @@ import { InvalidArgumentError } from '../../errors.ts'
 /** Largest number of content topics in one request (13/WAKU2-STORE). */
 const MAX_CONTENT_TOPICS = 10
 
-/** Which messages to read. Without any criteria, nodes send their whole archive. */
+/** Selects the messages to read. With empty criteria, store nodes return their entire history. */
 export interface StoreCriteria {
-  /** Messages with one of these topics. There is no limit to their number. An empty list matches all topics, and prints a warning. */
+  /**
+   * The content topics to match. You can list any number of them. An empty list matches all topics
+   * and prints a warning.
+   */
   readonly contentTopics?: readonly string[] | undefined
-  /** @default derived from each content topic */
+  /** The pubsub topic (shard) to read from. By default, it is derived from each content topic. */
   readonly pubsubTopic?: string | undefined
   /** The start of the time range, inclusive. */
   readonly timeStart?: TimeInput | undefined

@@ -2,7 +2,7 @@ import type { StoredMessage } from '../../base/message/message.ts'
 import type { ProgressEvent } from '../../options.ts'
 import type { Completeness } from './protocol-version.ts'
 
-/** Why an entry of a page was not delivered. */
+/** The reason why an entry in a page was rejected. */
 export type RejectionReason =
   /** The entry cannot be decoded. */
   | 'undecodable'
@@ -13,10 +13,13 @@ export type RejectionReason =
   /** The node has already sent this message. */
   | 'duplicate'
 
-/** An entry of a page that was not delivered. The walk continues after it. */
+/**
+ * An entry in a page that the client rejected instead of returning it. The query continues with the
+ * next entry.
+ */
 export interface RejectedEntry {
   readonly reason: RejectionReason
-  /** The hash that the node sent; undefined if it sent none. */
+  /** The hash that the store node sent, if any. */
   readonly messageHash?: Uint8Array<ArrayBuffer>
   /** An explanation for developers. */
   readonly detail: string
@@ -24,15 +27,17 @@ export interface RejectedEntry {
 
 /** A page of history. */
 export interface MessagePage {
-  /** Oldest first, in both directions. */
+  /** The page's messages, oldest first regardless of the query's direction. */
   readonly messages: readonly StoredMessage[]
   readonly rejected: readonly RejectedEntry[]
   /**
-   * Continues after this page, even after the last one: pass it as `position` with the same criteria and direction.
-   * It is a string that you can store. A forward query that continues from it first delivers messages that have reached the node late.
+   * A resume token that you can save. To continue after this page, even if it was the last one,
+   * pass the token as the `position` option with the same criteria and direction.
+   *
+   * A resumed forward query starts by delivering any messages that reached the store node late.
    */
   readonly position: string
-  /** `more` on every page except the last. */
+  /** Whether the history continues after this page. It is `more` on every page except the last. */
   readonly completeness: Completeness
   /**
    * Set once it is known that the walk will end as `unverifiable`, unless only messages after its last page are in doubt.
@@ -40,7 +45,10 @@ export interface MessagePage {
    * @internal
    */
   readonly isUnverifiable?: true
-  /** The node that sent the page, or one of them if its shards are read at several. */
+  /**
+   * The peer id of the store node that sent the page. If its shards were read from several nodes,
+   * this is one of them.
+   */
   readonly peerId: string
   /** The protocol id that was used. */
   readonly protocol: string
@@ -52,7 +60,7 @@ export function toUnverifiable<Page extends MessagePage>(page: Page): Page {
   return { ...page, completeness, isUnverifiable: true }
 }
 
-/** Progress events of {@link StoreClient} calls. Later versions may add new kinds. */
+/** The progress events of {@link StoreClient} calls. Later versions may add new event types. */
 export type StoreProgress =
   | ProgressEvent<
       'store:page',
@@ -64,11 +72,12 @@ export type StoreProgress =
       }
     >
   | ProgressEvent<'store:rejected', RejectedEntry & { readonly peerId: string }>
-  /** All nodes that could continue refuse requests because of their rate limits. The call waits. */
+  /** The call is waiting because every store node that could serve it is rate limiting. */
   | ProgressEvent<'store:pause', { readonly pauseMs: number }>
   | ProgressEvent<'store:peer-failed', { readonly peerId: string; readonly error: Error }>
   /**
-   * The call continues after a message, whose timestamp is `after`, and the node has nothing as old as that. So later messages may have
-   * expired too. It is also possible that none came, which a client cannot tell.
+   * The call resumes after a message with the timestamp `after`, but the store node no longer has
+   * anything that old, so later messages may have expired too. The client can't tell whether there
+   * were any.
    */
   | ProgressEvent<'store:may-have-expired', { readonly after: bigint }>

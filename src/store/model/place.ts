@@ -9,7 +9,7 @@ import type { SortKey } from '../../base/message/order.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { isPosition } from './position.ts'
 
-/** Where a page lies: an anchor of another page, a time, or a message. */
+/** A point in history to read a page from: another page's cursor, a time or a message. */
 export type PageTarget = string | TimeInput | SortKey
 
 /** A {@link PageTarget}, or a message that was read with a codec. */

@@ -8,49 +8,57 @@ export const MAX_ENTRIES = 2_000
 export interface PageQuery {
   readonly pubsubTopic?: string
   readonly contentTopics: readonly string[]
-  /** Nanoseconds, inclusive. */
+  /** The start of the time range in nanoseconds, inclusive. */
   readonly timeStart?: bigint
-  /** Nanoseconds, exclusive. */
+  /** The end of the time range in nanoseconds, exclusive. */
   readonly timeEnd?: bigint
   readonly forward: boolean
-  /** Largest number of messages in the page. */
+  /** The maximum number of messages in the page. */
   readonly limit: number
   /** The cursor of the previous page, as the node sent it. */
   readonly cursor?: Uint8Array<ArrayBuffer>
-  /** False: the page holds hashes only. */
+  /** Whether to include the messages themselves. If false, the page only contains hashes. */
   readonly includeData: boolean
-  /** 32 bytes each. Cannot be combined with topics or times. */
+  /**
+   * The 32-byte hashes of the messages to look up. They can't be combined with topics or a time
+   * range.
+   */
   readonly messageHashes: readonly Uint8Array<ArrayBuffer>[]
 }
 
 /** One entry of a page. Its message is still encoded. */
 export interface RawEntry {
-  /** 32 bytes; undefined in versions that do not send it. */
+  /** The 32-byte message hash. Undefined in protocol versions that don't send it. */
   readonly messageHash?: Uint8Array<ArrayBuffer>
   readonly pubsubTopic?: string
   /** The encoded WakuMessage; undefined if only hashes were requested. */
   readonly message?: Uint8Array<ArrayBuffer>
-  /** Why the entry cannot be decoded. */
+  /** The decoding error, if the entry is malformed. */
   readonly error?: Error
 }
 
 /**
- * Whether there are more messages after a page. `unverifiable`: the node sent no more, but would answer in the same
- * way if it had failed; or it is a spare node, and the first listed one has not confirmed its answer.
+ * Whether there are more messages after a page.
+ *
+ * - `more`: another page follows.
+ * - `complete`: the store node reports that there are no more messages.
+ * - `unverifiable`: the node sent no more messages, but some may be missing. Either the response
+ *   would look the same if the node had failed, or it came from a spare node and the first listed
+ *   node hasn't confirmed it.
  */
 export type Completeness = 'more' | 'complete' | 'unverifiable'
 
 /** A page as the node sent it, oldest message first. */
 export interface RawPage {
   readonly entries: readonly RawEntry[]
-  /** Where the next page starts; defined if and only if `completeness` is `more`. */
+  /** The cursor for the next page. It is set if and only if `completeness` is `more`. */
   readonly cursor?: Uint8Array<ArrayBuffer>
   readonly completeness: Completeness
-  /** The status code of the answer, if the version has one for a success. */
+  /** The response's status code, if this protocol version sends one on success. */
   readonly statusCode?: number
 }
 
-/** The request that an answer belongs to. */
+/** The request that a response belongs to. */
 export interface PageContext {
   readonly query: PageQuery
   readonly requestId: string
@@ -61,20 +69,25 @@ export interface PageContext {
 export interface StoreProtocol {
   /** The protocol id. */
   readonly protocol: string
-  /** True if nodes can look up messages by hash, and list hashes without content. */
+  /** Whether store nodes can look up messages by hash, and list hashes without their messages. */
   readonly looksUpHashes: boolean
-  /** True if nodes filter by time. A query can then continue at another node, from the time of the last message. */
+  /**
+   * Whether store nodes can filter by time. If so, a query can continue on another node from the
+   * timestamp of the last message.
+   */
   readonly filtersByTime: boolean
-  /** True if the order of messages depends on nothing but their content, so that it can be checked. */
+  /**
+   * Whether the order of messages depends only on their content, which lets the client verify it.
+   */
   readonly strictOrder: boolean
   /** Encodes a request for one page. */
   encode(query: PageQuery, requestId: string): Uint8Array<ArrayBuffer>
   /**
-   * Decodes the answer.
+   * Decodes a response.
    *
-   * @throws a {@link RemoteStatusError} for any status except success
-   * @throws an {@link InvalidMessageError}, {@link LimitExceededError} or
-   * {@link ProtocolViolationError} for an invalid answer
+   * @throws a {@link RemoteStatusError} if the status isn't a success
+   * @throws an {@link InvalidMessageError}, a {@link LimitExceededError} or a
+   * {@link ProtocolViolationError} if the response is invalid
    */
   decode(bytes: Uint8Array<ArrayBuffer>, context: PageContext): RawPage
   /**

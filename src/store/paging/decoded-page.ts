@@ -19,24 +19,37 @@ import { ONE_REQUEST_SIZE } from './spare-messages.ts'
 const MAX_SKIPPED = 1_000
 const MAX_SKIPPED_BYTES = 5_000_000
 
-/** A page of {@link StoreClient.page} with a codec. If your data is JSON, the page equals its JSON copy. */
+/**
+ * A page of decoded messages, which {@link StoreClient.page} returns if you pass a codec. If your
+ * data is JSON, the page survives a JSON round trip unchanged.
+ */
 export interface DecodedPage<T = unknown>
   extends Skipped,
     Pick<HistoryPage, 'completeness' | 'mayHaveExpired'> {
-  /** Oldest first. Fewer than `size` if history ends, or after 1,000 messages or 5 MB that do not decode. */
+  /**
+   * The decoded messages, oldest first. There are fewer than `size` if history ends, or if 1,000
+   * messages or 5 MB had to be skipped because they failed to decode.
+   */
   readonly messages: readonly DecodedMessage<T>[]
-  /** Pass it as `before` for the page before this one. Left out if there is nothing older, not even junk. */
+  /**
+   * The cursor for the previous page: pass it as `before`. Absent when there are no older messages,
+   * decodable or not.
+   */
   readonly older?: string | undefined
-  /** Pass it as `after` for the page after this one. Left out if there is nothing newer. */
+  /** The cursor for the next page: pass it as `after`. Absent when there are no newer messages. */
   readonly newer?: string | undefined
   /**
-   * The anchor before the first message that was delivered or skipped. Without `older`, it is the beginning of the criteria, so that
-   * `follow` also delivers a late message that sorts before all others.
+   * The cursor just before the page's first message, counting skipped messages. If `older` is
+   * absent, it points to the beginning of the criteria instead, so that `follow` also delivers a
+   * late message that sorts before all others.
    */
   readonly start: string
-  /** The anchor after the last message that was delivered or skipped. */
+  /** The cursor just after the page's last message, counting skipped messages. */
   readonly end: string
-  /** Like {@link HistoryPage.rejected}, with hashes in hexadecimal digits. */
+  /**
+   * The entries that the client rejected. Like {@link HistoryPage.rejected}, but with the hashes as
+   * hex strings.
+   */
   readonly rejected: readonly (Omit<RejectedEntry, 'messageHash'> & {
     readonly messageHash?: string | undefined
   })[]

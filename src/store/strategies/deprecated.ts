@@ -3,5 +3,8 @@ import { type SourcesOptions, sources } from './sources.ts'
 /** @deprecated Use {@link SourcesOptions}. */
 export type MergeOptions = SourcesOptions
 
-/** @deprecated Use {@link sources}, which this now is: the same messages, but downloaded from each node. */
+/**
+ * @deprecated Use {@link sources} instead. This is now an alias for it, which returns the same
+ * messages but downloads them from every node.
+ */
 export const fillGaps: typeof sources = sources

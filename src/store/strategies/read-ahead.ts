@@ -7,15 +7,18 @@ import { walk } from '../walk/walk.ts'
 const MAX_PAGES = 100
 
 /**
- * Requests the next pages while the app handles the current one. Aborts them when you leave the loop.
+ * Creates a strategy that prefetches the next pages while your app handles the current one. Pending
+ * requests are aborted when you exit the loop.
  *
- * @param pages - how many pages to hold or request in addition to the current one, 0 to 100
- * @param strategy - fetches the pages. Default: page by page
- * @throws an {@link InvalidArgumentError} for any other number of pages, or an invalid `strategy`
+ * @param pages - the number of pages to prefetch beyond the current one, from 0 to 100
+ * @param strategy - the strategy that fetches the pages. By default, they are fetched one at a time
+ * @throws an {@link InvalidArgumentError} if `pages` is out of range or `strategy` is invalid
  *
  * @example
  * ```ts
- * for await (const message of store.query(criteria, { strategy: readAhead(1) })) await save(message)
+ * for await (const message of store.query(criteria, { strategy: readAhead(1) })) {
+ *   await save(message)
+ * }
  * ```
  */
 export function readAhead<Page extends MessagePage = MessagePage>(

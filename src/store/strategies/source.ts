@@ -5,16 +5,22 @@ import type { MessagePage, RejectedEntry } from '../model/page.ts'
 import { MessageQueue } from '../walk/merge.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
 
-/** The state of one node. */
+/** The state of one of the store nodes that {@link sources} reads from. */
 export interface SourceState {
   readonly peerId: string
-  /** `complete`: the node has sent everything it has; `dropped`: it failed, and later pages do not include it. */
+  /**
+   * The node's progress. `complete` means that it has sent everything it has. `dropped` means that
+   * it failed, so later pages don't include its messages.
+   */
   readonly state: 'reading' | 'complete' | 'dropped'
-  /** How many delivered messages the node did not have. */
+  /** The number of delivered messages that this node was missing. */
   readonly lackedCount: number
-  /** The node was asked only for messages from this time on; undefined: for everything. */
+  /** The time from which this node was queried. Undefined if it was queried for the whole range. */
   readonly since?: bigint
-  /** Why the node was dropped, and the time of the last message before that. */
+  /**
+   * The error that caused the node to be dropped, and the timestamp of the last message delivered
+   * before that.
+   */
   readonly failure?: { readonly error: Error; readonly after?: bigint }
 }
 

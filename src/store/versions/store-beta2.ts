@@ -1,5 +1,6 @@
 /**
- * `waku-light/store/beta2`: the oldest store version with pagination, for {@link StoreClientInit.protocols}.
+ * `waku-light/store/beta2`: the oldest store protocol version that has pagination. To use it, add
+ * it to {@link StoreClientInit.protocols}.
  *
  * @module store/beta2
  */
@@ -16,9 +17,10 @@ import { orderByDigest, type StoreGeneration } from '../deprecated.ts'
 import { MAX_ENTRIES, type StoreProtocol } from '../model/protocol-version.ts'
 
 /**
- * Store 2.0.0-beta2. Nodes filter by content topic only; {@link StoreClient} filters by time. There are no error
- * codes: the last page is empty, and so is the answer after a failure. Nodes sort messages by the time when they
- * arrived, which they do not send.
+ * Version 2.0.0-beta2 of the store protocol. Nodes only filter by content topic, so
+ * {@link StoreClient} does the time filtering itself. This version has no error codes: an empty
+ * page can mean either the end of history or a failure. Nodes sort messages by arrival time, which
+ * they don't send to the client.
  *
  * @see 13/WAKU2-STORE, version of November 2020
  *

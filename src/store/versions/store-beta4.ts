@@ -18,8 +18,9 @@ const ERROR_TEXTS: Readonly<Record<number, string>> = {
 }
 
 /**
- * Store 2.0.0-beta4, the version before store-query. Nodes sort messages by timestamp, then by a digest of topic and
- * payload. Messages without a timestamp are sorted by the time when they arrived.
+ * Version 2.0.0-beta4 of the store protocol, the predecessor of store-query. Nodes sort messages by
+ * timestamp, then by a digest of the topic and payload. Messages without a timestamp are sorted by
+ * arrival time.
  *
  * @see 13/WAKU2-STORE
  */

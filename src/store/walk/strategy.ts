@@ -26,9 +26,11 @@ export interface WalkInit extends FailuresInit {
 }
 
 /**
- * A way to read the pages of a query, for the option `strategy` of {@link StoreClient}'s calls. Every strategy delivers
- * each match once and in order, or throws an error with the position to continue from. A strategy that you do not
- * import is not in your bundle.
+ * A strategy for fetching the pages of a query. Pass it to a {@link StoreClient} method as the
+ * `strategy` option.
+ *
+ * Every strategy delivers each matching message once and in order, or throws an error with the
+ * position to resume from. Strategies that you don't import stay out of your bundle.
  */
 export interface WalkStrategy<Page extends MessagePage = MessagePage> {
   /**

@@ -2,11 +2,11 @@ import { wallNow } from '../../lib/async/clock.ts'
 import { withDeadline } from '../../lib/async/deadline.ts'
 import type { Service } from './peer.ts'
 
-/** Keeps text by key, as `localStorage` does. */
+/** A key-value store for strings, such as `localStorage`. */
 export interface NodeStorage {
-  /** Returns the text, or null if there is none. */
+  /** Returns the value for a key, or null if there is none. */
   getItem(key: string): string | null | Promise<string | null>
-  /** Stores the text. */
+  /** Stores a value under a key. */
   setItem(key: string, value: string): void | Promise<void>
 }
 

@@ -1,78 +1,94 @@
 import type { ErrorCode } from '../../../errors.ts'
 
 /**
- * How a dial, a connection or a request has ended.
+ * The outcome of a dial, a connection or a request.
  *
- * - `ok`: it worked. For a connection, the light node no longer needed it
- * - `refused`: the node answered with an error
- * - `failed`: no valid answer came, or the connection broke
- * - `overtaken`: it was given up, because a node that was asked later answered first
- * - `cancelled`: it was no longer needed, for example after an abort or `close()`
+ * - `ok`: it succeeded. For a connection, this means that the light node no longer needed it.
+ * - `refused`: the service node responded with an error.
+ * - `failed`: there was no valid response, or the connection broke.
+ * - `overtaken`: it was abandoned because a node that was contacted later responded first.
+ * - `cancelled`: it was no longer needed, for example after an abort or `close()`.
  *
- * For a request, `ok` only means that the node accepted it. If the client then finds something
- * wrong with the messages in the answer, it reports that to the `onProgress` of the call.
+ * For a request, `ok` only means that the service node accepted it. If the client then finds a
+ * problem with the messages in the response, it reports that to the call's `onProgress`.
  */
 export type NodeOutcome = 'ok' | 'refused' | 'failed' | 'overtaken' | 'cancelled'
 
 /** An outcome and its cause. */
 export interface NodeResult {
   readonly outcome: NodeOutcome
-  /** The status code of the node's answer, if its protocol has one. */
+  /** The status code of the service node's response, if the protocol has status codes. */
   readonly statusCode?: number
   /** The library's error code. */
   readonly errorCode?: ErrorCode
-  /** The cause in words, which may change between versions. It never repeats the node's own description. */
+  /**
+   * A human-readable cause, whose wording may change between versions. It never includes the
+   * service node's own description.
+   */
   readonly reason?: string
 }
 
-/** What every {@link NodeEvent} has. */
+/** The fields that all {@link NodeEvent} types share. */
 export interface BaseNodeEvent extends NodeResult {
-  /** The service node's peer id, or its address as long as no peer id is known. */
+  /** The service node's peer id, or its address if the peer id isn't known yet. */
   readonly peerId: string
   /**
-   * The service node's first address, as a multiaddr even if you gave a URL. A path is replaced by
-   * `…`, since it may be a secret.
+   * The service node's first address, as a multiaddr even if you passed a URL. Any path is replaced
+   * with `…`, because it may contain a secret.
    */
   readonly address: string
-  /** When `durationMs` began, in milliseconds since the Unix epoch. */
+  /** The start of the period that `durationMs` measures, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
-  /** How long the dial, the connection or the request has lasted, in milliseconds. */
+  /** The duration of the dial, connection or request, in milliseconds. */
   readonly durationMs: number
 }
 
-/** An attempt to connect to a node has ended (`dial`), or a connection has (`disconnect`). */
+/**
+ * Reports that a connection attempt has finished (`dial`), or that a connection has closed
+ * (`disconnect`).
+ */
 export interface NodeConnectionEvent extends BaseNodeEvent {
   readonly type: 'dial' | 'disconnect'
 }
 
 /**
- * A request to a node has ended. One call may make many: for its pages, its retries, and at other
- * nodes. A whole session of sync counts as one request.
+ * Reports that a request to a service node has finished. A single call can make many requests
+ * because of paging, retries and failover. An entire sync session counts as one request.
  */
 export interface NodeRequestEvent extends BaseNodeEvent {
   readonly type: 'request'
-  /** `light-push`, `store`, `filter`, `sync`, or a protocol id. */
+  /** The service that was requested: `light-push`, `store`, `filter`, `sync`, or a protocol id. */
   readonly service: string
-  /** The protocol id that was spoken, or the preferred one if nothing was sent. */
+  /** The id of the protocol that was used, or of the preferred protocol if nothing was sent. */
   readonly protocol: string
-  /** How long it waited before `startedAtMs`, such as for other requests, a rate limit or the connection. In milliseconds. */
+  /**
+   * How long the request waited before `startedAtMs`, in milliseconds. A request may have to wait
+   * for other requests, a rate limit or the connection.
+   */
   readonly queuedMs: number
-  /** The size of the request, without framing and encryption. For sync, both sizes count the comparison, and not the messages. */
+  /**
+   * The size of the request, excluding framing and encryption. For sync, `sentBytes` and
+   * `receivedBytes` only count the comparison, not the transferred messages.
+   */
   readonly sentBytes: number
-  /** The size of the response, as far as it has arrived. */
+  /** The number of response bytes that were received. */
   readonly receivedBytes: number
 }
 
 /**
- * Something has happened at a service node. Events are flat JSON, and hold no payload, key, content topic or path of a URL.
- * Later versions may add new kinds.
+ * An event about a dial, connection or request to a service node. Events are flat JSON objects, and
+ * never contain payloads, keys, content topics or URL paths. Later versions may add new event
+ * types.
  */
 export type NodeEvent = NodeConnectionEvent | NodeRequestEvent
 
-/** How the last request for one service of a node has ended. Cancelled requests do not count. */
+/** The outcome of the latest request to one of a node's services, ignoring cancelled requests. */
 export interface ServiceHealth extends NodeResult {
-  /** When it ended, in milliseconds since the Unix epoch. */
+  /** The time at which the request finished, in milliseconds since the Unix epoch. */
   readonly endedAtMs: number
-  /** The average duration of the last few requests that were sent, in milliseconds. Undefined if none was sent. */
+  /**
+   * The average duration of the last few requests that were sent, in milliseconds. Undefined if no
+   * request has been sent.
+   */
   readonly recentDurationMs?: number
 }

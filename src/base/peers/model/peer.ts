@@ -15,7 +15,7 @@ import { Drops } from './drops.ts'
 import type { ServiceHealth } from './node-event.ts'
 import { type Probe, Silence } from './silence.ts'
 
-/** What a service node may do for a client, whatever the version of the protocol. */
+/** A service that a node can offer to clients, regardless of the protocol version. */
 export type Service = 'light-push' | 'store' | 'filter' | 'sync'
 
 const SERVICES: readonly (readonly [Service, RegExp])[] = [

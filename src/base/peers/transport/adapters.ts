@@ -14,15 +14,18 @@ const MAX_QUIET_MICROTASKS = 128
 const MAX_BATCH_BYTES = 8 * 1024
 
 /**
- * Encrypts everything that is written to a connection in one turn of the event loop at once, and sends it in one websocket
- * message. Otherwise, one request takes several messages: the muxer writes the start of a stream, the request and the end of the
- * stream separately, and noise splits each of them in two. No write waits for a timer.
+ * Wraps a connection encrypter so that everything written to a connection in one turn of the event
+ * loop is encrypted together and sent as one WebSocket message. Writes never wait for a timer.
  *
- * @param create - such as `noise()`
+ * Without it, each request takes several WebSocket messages: the muxer writes the start of the
+ * stream, the request and the end of the stream separately, and noise splits each of those in two.
+ *
+ * @param create - the encrypter to wrap, such as `noise()`
  *
  * @example
  * ```ts
- * const libp2p = await createLibp2p({ connectionEncrypters: [batchWrites(noise())], ...others })
+ * const connectionEncrypters = [batchWrites(noise())]
+ * const libp2p = await createLibp2p({ connectionEncrypters, ...others })
  * ```
  */
 export function batchWrites<Components>(
@@ -123,10 +126,13 @@ const UPDATE_BYTES = 64 * 1024
 const MAX_UNREAD_BYTES = 2 * 1024 * 1024
 
 /**
- * Adapts yamux to the reference node, whose receive window is 256,000 bytes instead of 256 KiB: sending more ends the connection.
- * Also bounds what a peer may send ahead, and sends fewer window updates; yamux sends one for each frame that it receives.
+ * Wraps yamux to make it compatible with logos-delivery, whose receive window is 256,000 bytes
+ * rather than 256 KiB, and which closes the connection if you send more.
  *
- * @param create - such as `yamux()`
+ * It also limits how much unread data a peer can send, and sends fewer window updates than yamux,
+ * which sends one for every frame it receives.
+ *
+ * @param create - the muxer to wrap, such as `yamux()`
  *
  * @example
  * ```ts
