@@ -1,8 +1,55 @@
 /**
- * `waku-light`: light push, store, codecs, messages and errors. The light node and all other parts have their own subpaths.
+ * `waku-light`: the light push and store clients, feeds, codecs, messages and errors. The light
+ * node and the optional features have their own entry points, such as `waku-light/node`.
  *
  * @packageDocumentation
  */
+
+// Publishing, reading history, and feeds
+
+export {
+  LightPushClient,
+  type LightPushClientInit,
+  type OutgoingData,
+  type OutgoingMessage,
+  type PreparedMessage,
+  type PushAttempt,
+  type PushOptions,
+  type PushOutcome,
+  type PushProgress,
+  type PushReason,
+  type PushResult,
+  type PushStatus
+} from './light-push/index.ts'
+export {
+  type Completeness,
+  type CountOptions,
+  createFeed,
+  type DecodedPage,
+  type Feed,
+  type FeedOptions,
+  type FeedState,
+  type FollowOptions,
+  type FollowProgress,
+  type HistoryPage,
+  type LastOptions,
+  type LookupOptions,
+  type MessagePage,
+  type PageOptions,
+  type PageTarget,
+  type RejectedEntry,
+  type RejectionReason,
+  StoreClient,
+  type StoreClientInit,
+  type StoreCriteria,
+  type StoredMessage,
+  type StoreProgress,
+  type TwoWayFeed,
+  type TwoWayFeedState,
+  type WalkOptions
+} from './store/index.ts'
+
+// Codecs and messages
 
 export {
   byHistoryOrder,
@@ -25,45 +72,9 @@ export {
   toPubsubTopic,
   type WakuMessage
 } from './base/message/index.ts'
-export { createServicePeers } from './base/peers/create-service-peers.ts'
-export { type ExchangeReply, type ExchangeRequest, joinWrites } from './base/peers/deprecated.ts'
-export { parseAddress } from './base/peers/model/addresses.ts'
-export type { NodeStorage } from './base/peers/model/node-cache.ts'
-export type {
-  BaseNodeEvent,
-  NodeConnectionEvent,
-  NodeEvent,
-  NodeOutcome,
-  NodeRequestEvent,
-  NodeResult,
-  ServiceHealth
-} from './base/peers/model/node-event.ts'
-export type { Service } from './base/peers/model/peer.ts'
-export {
-  type Dialer,
-  type DialingLibp2p,
-  PEER_DEFAULTS,
-  type ServicePeersOptions
-} from './base/peers/options.ts'
-export type { FilterHost } from './base/peers/push-host.ts'
-export type {
-  ClientComponents,
-  DeliveryState,
-  KnownPeer,
-  ManagedServicePeers,
-  PeerRequest,
-  PeerResponse,
-  RequestQueue,
-  ServicePeer,
-  ServicePeers,
-  StreamHost
-} from './base/peers/service-peers.ts'
-export {
-  adaptWindows,
-  batchWrites,
-  type CreateEncrypter,
-  type CreateMuxer
-} from './base/peers/transport/adapters.ts'
+
+// Errors
+
 export {
   AddressError,
   ClosedError,
@@ -89,61 +100,67 @@ export {
   UnsupportedError,
   WakuLightError
 } from './errors.ts'
+
+// Common options, and the light node's state and events
+
+export type { NodeStorage } from './base/peers/model/node-cache.ts'
+export type {
+  BaseNodeEvent,
+  NodeConnectionEvent,
+  NodeEvent,
+  NodeOutcome,
+  NodeRequestEvent,
+  NodeResult,
+  ServiceHealth
+} from './base/peers/model/node-event.ts'
+export type { Service } from './base/peers/model/peer.ts'
+export type { KnownPeer, RequestQueue } from './base/peers/service-peers.ts'
+export type { NodeState, NodeStatus } from './node/light-node.ts'
+export type { CallOptions, Logger, ProgressEvent } from './options.ts'
+
+// Protocol versions, and interfaces for your own store or prover
+
 export {
   LIGHT_PUSH_2,
   LIGHT_PUSH_3,
-  LightPushClient,
-  type LightPushClientInit,
   type LightPushComponents,
-  type LightPushGeneration,
   type LightPushProtocol,
-  type OutgoingData,
-  type OutgoingMessage,
-  type PreparedMessage,
   type PresenceStore,
   type ProofContext,
-  type PushAttempt,
-  type PushOptions,
-  type PushOutcome,
-  type PushProgress,
-  type PushReason,
-  type PushResult,
-  type PushStatus,
-  type PushVerdict,
-  type RateLimitProver,
-  type SealedMessage
+  type RateLimitProver
 } from './light-push/index.ts'
-export type { NodeState, NodeStatus } from './node/light-node.ts'
-export type { CallOptions, Logger, ProgressEvent } from './options.ts'
+export { STORE_BETA4, STORE_QUERY_3, type StoreProtocol } from './store/index.ts'
+
+// Running the clients on your own libp2p
+
+export { createServicePeers } from './base/peers/create-service-peers.ts'
 export {
-  type Completeness,
-  type CountOptions,
-  createFeed,
-  type DecodedPage,
-  type Feed,
-  type FeedOptions,
-  type FeedState,
-  type FollowOptions,
-  type FollowProgress,
-  type HistoryPage,
-  type LastOptions,
-  type LookupOptions,
-  type MessagePage,
-  type OrderKey,
-  type PageOptions,
-  type PageTarget,
-  type RejectedEntry,
-  type RejectionReason,
-  STORE_BETA4,
-  STORE_QUERY_3,
-  StoreClient,
-  type StoreClientInit,
-  type StoreCriteria,
-  type StoredMessage,
-  type StoreGeneration,
-  type StoreProgress,
-  type StoreProtocol,
-  type TwoWayFeed,
-  type TwoWayFeedState,
-  type WalkOptions
-} from './store/index.ts'
+  type DialingLibp2p,
+  PEER_DEFAULTS,
+  type ServicePeersOptions
+} from './base/peers/options.ts'
+export type { FilterHost } from './base/peers/push-host.ts'
+export type {
+  ClientComponents,
+  DeliveryState,
+  ManagedServicePeers,
+  PeerRequest,
+  PeerResponse,
+  ServicePeer,
+  ServicePeers,
+  StreamHost
+} from './base/peers/service-peers.ts'
+export {
+  adaptWindows,
+  batchWrites,
+  type CreateEncrypter,
+  type CreateMuxer
+} from './base/peers/transport/adapters.ts'
+
+// Deprecated and internal names
+
+export { type ExchangeReply, type ExchangeRequest, joinWrites } from './base/peers/deprecated.ts'
+export { parseAddress } from './base/peers/model/addresses.ts'
+export type { Dialer } from './base/peers/options.ts'
+export type { LightPushGeneration, PushVerdict, SealedMessage } from './light-push/index.ts'
+export type { OrderKey, StoreGeneration } from './store/index.ts'

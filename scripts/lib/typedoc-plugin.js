@@ -32,8 +32,8 @@ export function load(app) {
 }
 
 /**
- * Resolves `{@link Name}` to the public name, wherever it is documented. Without it, a link in `@throws`, which TypeScript reads
- * as a type, only finds exports of the same module.
+ * Resolves `{@link Name}` to the public name, wherever it is documented. On its own, typedoc only
+ * finds names that the comment's file imports, or that belong to the same subpath.
  */
 function findPublicName(reference, reflection) {
   const path = reference.symbolReference?.path?.map(({ path: name }) => name)
