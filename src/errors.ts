@@ -220,7 +220,7 @@ export class RemoteStatusError extends WakuLightError {
 
 /** A service node that could not be used, and the error that explains why. */
 export interface PeerFailure {
-  /** Peer id, or the address if the peer id is unknown. */
+  /** The service node's peer id, or its address if the peer id is unknown. */
   readonly peerId: string
   readonly error: Error
 }

@@ -7,7 +7,7 @@ import type { PreparedMessage } from './result.ts'
  */
 export type DeprecatedPushProgress = ProgressEvent<'light-push:sealed', PreparedMessage>
 
-/** Deprecated options of {@link LightPushClient}. */
+/** Deprecated options for {@link LightPushClient}. */
 export interface DeprecatedPushOptions {
   /** @deprecated Use `protocols`. */
   readonly generations?: readonly LightPushProtocol[] | undefined

@@ -38,7 +38,8 @@ export interface LightPushClient {
  * @example
  * ```ts
  * const lightPush = new LightPushClient(node)
- * const { status, messageHash } = await lightPush.push({ contentTopic: '/chat/1/lobby/proto', payload })
+ * const contentTopic = '/chat/1/lobby/proto'
+ * const { status, messageHash } = await lightPush.push({ contentTopic, payload })
  * ```
  */
 export class LightPushClient {

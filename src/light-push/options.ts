@@ -14,7 +14,7 @@ import { ProofQueue } from './queues/proof-queue.ts'
 import { PushQueue, queueOf } from './queues/push-queue.ts'
 import type { PreparedMessage, PushAttempt, PushResult } from './result.ts'
 
-/** The default options of {@link LightPushClient}. Durations are in milliseconds. */
+/** The default options for {@link LightPushClient}. Durations are in milliseconds. */
 export const LIGHT_PUSH_DEFAULTS = {
   timeoutMs: 30_000,
   attemptTimeoutMs: 10_000,
@@ -42,7 +42,10 @@ export interface OutgoingMessage {
    * This age limit doesn't apply to ephemeral messages, or to a timestamp that you set.
    */
   readonly timestamp?: TimeInput | undefined
-  /** Application data that is part of the message hash, at most 64 bytes. It is never encrypted. */
+  /**
+   * Up to 64 bytes of custom application data. It is included in the message hash, and is never
+   * encrypted.
+   */
   readonly meta?: Uint8Array | undefined
   /**
    * The payload's encryption version, as defined in 26/WAKU2-PAYLOAD. Defaults to 0, which means
@@ -109,7 +112,7 @@ export type PushProgress =
   | ProgressEvent<'light-push:pause', { readonly pauseMs: number }>
   | DeprecatedPushProgress
 
-/** Options of {@link LightPushClient.push}. */
+/** Options for {@link LightPushClient.push}. */
 export interface PushOptions extends CallOptions<PushProgress> {
   /**
    * The pubsub topic (shard) to publish on. By default, it is derived from the content topic, or is
@@ -189,7 +192,7 @@ export interface Sender extends Pick<PushSettings, 'now' | 'createTimestamp'> {
   readonly hedgesLate?: boolean | undefined
 }
 
-/** Options of {@link LightPushClient}. */
+/** Options for {@link LightPushClient}. */
 export interface LightPushClientInit extends DeprecatedPushOptions {
   /**
    * The light push protocol versions to use, in order of preference. Defaults to 3.0.0, then

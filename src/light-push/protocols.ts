@@ -13,7 +13,7 @@ import type { PushOutcome, PushReason, PushStatus } from './result.ts'
 
 /** A version of the light push protocol. */
 export interface LightPushProtocol {
-  /** Protocol id. */
+  /** The protocol id. */
   readonly protocol: string
   /** Encodes a request to publish an already encoded message. */
   encode(

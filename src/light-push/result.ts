@@ -43,9 +43,9 @@ export interface PushOutcome {
 
 /** One attempt to publish a message through one node. */
 export interface PushAttempt extends PushOutcome {
-  /** Peer id of the node, or its address if no peer id is known. */
+  /** The service node's peer id, or its address if the peer id is unknown. */
   readonly peerId: string
-  /** Protocol id. Undefined if nothing was sent. */
+  /** The id of the protocol that was used. Undefined if nothing was sent. */
   readonly protocol?: string | undefined
   /** Start of the attempt, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number

@@ -1,4 +1,4 @@
-/** The default options of {@link StoreClient}. Durations are in milliseconds. */
+/** The default options for {@link StoreClient}. Durations are in milliseconds. */
 export const STORE_DEFAULTS = {
   /**
    * The timeout for each page, including retries on other nodes. Like `requestTimeoutMs`, it is an

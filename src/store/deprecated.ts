@@ -20,7 +20,7 @@ export interface StoreGeneration extends Omit<StoreProtocol, 'sortKey'> {
   orderKey(message: WakuMessage, messageHash: Uint8Array<ArrayBuffer>): OrderKey
 }
 
-/** Deprecated options of {@link StoreClient}. */
+/** Deprecated options for {@link StoreClient}. */
 export interface DeprecatedStoreInit {
   /** @deprecated Use `protocols`. */
   readonly generations?: readonly StoreGeneration[] | undefined

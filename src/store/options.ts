@@ -69,7 +69,7 @@ export interface WalkOptions extends StoreCallOptions {
   readonly walker?: WalkStrategy | undefined
 }
 
-/** Options of {@link StoreClient.queryPages}. The strategy determines the type of the pages. */
+/** Options for {@link StoreClient.queryPages}. The strategy determines the type of the pages. */
 export interface PagesOptions<Page extends MessagePage = MessagePage> extends WalkOptions {
   /**
    * How to fetch the pages: {@link readAhead}, {@link parallel} or {@link sources}. By default,
@@ -78,11 +78,11 @@ export interface PagesOptions<Page extends MessagePage = MessagePage> extends Wa
   readonly strategy?: WalkStrategy<Page> | undefined
 }
 
-/** Options of {@link StoreClient.last}. */
+/** Options for {@link StoreClient.last}. */
 export type LastOptions = Omit<WalkOptions, 'direction' | 'position'>
 
 /**
- * Options of {@link StoreClient.page}. Pass at most one of `before`, `after` and `around`, or omit
+ * Options for {@link StoreClient.page}. Pass at most one of `before`, `after` and `around`, or omit
  * them all to get the newest page. `null` is treated as unset.
  */
 export interface PageOptions
@@ -113,14 +113,14 @@ export interface PageOptions
 }
 
 /**
- * Options of {@link StoreClient.page} when you pass a codec. In this case, `before`, `after` and
+ * Options for {@link StoreClient.page} when you pass a codec. In this case, `before`, `after` and
  * `around` also accept a decoded message.
  */
 export type DecodedPageOptions = Omit<PageOptions, 'before' | 'after' | 'around'> & {
   readonly [Name in 'before' | 'after' | 'around']?: DecodedTarget | null | undefined
 }
 
-/** Options of {@link StoreClient.count}. */
+/** Options for {@link StoreClient.count}. */
 export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId'> {
   /**
    * The timeout for the whole call, in milliseconds. Defaults to an idle timeout of 30 s, which
@@ -135,7 +135,7 @@ export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions |
   readonly limit?: number | undefined
 }
 
-/** Options of {@link StoreClient.follow}. */
+/** Options for {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {
   /**
    * The point at which to start. Defaults to the criteria's `timeStart`, or else the current time.
@@ -167,7 +167,8 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    */
   readonly intervalMs?: number | undefined
   /**
-   * How far before the newest message to look for messages that arrive late, in milliseconds.
+   * How far back from the newest message to look for late arrivals, in milliseconds.
+   *
    * @default 30000
    */
   readonly overlapMs?: number | undefined
@@ -175,7 +176,7 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
   readonly onProgress?: ((event: FollowProgress) => void) | undefined
 }
 
-/** Options of {@link StoreClient.lookup} and {@link StoreClient.has}. */
+/** Options for {@link StoreClient.lookup} and {@link StoreClient.has}. */
 export interface LookupOptions extends StoreCallOptions {
   /** Restricts the lookup to the store node with this peer id. */
   readonly peerId?: string | undefined
@@ -194,7 +195,7 @@ export interface LookupOptions extends StoreCallOptions {
   readonly pubsubTopic?: string | undefined
 }
 
-/** Options of {@link StoreClient}. */
+/** Options for {@link StoreClient}. */
 export interface StoreClientInit extends DeprecatedStoreInit {
   /**
    * The store protocol versions to use, in order of preference. Defaults to store-query 3.0.0, then

@@ -24,7 +24,7 @@ const PEER_TIMEOUT_FACTOR = 10
 /** Time until the next attempt after the archive has failed. */
 const RETRY_MS = 5_000
 
-/** The result of the service node's first attempt to catch up on missed messages after startup. */
+/** The result of the service node's first catch-up on missed messages after startup. */
 export type Resumed =
   /** The service node has caught up: its database has every message that a peer had. */
   | ({ readonly status: 'done'; readonly added: number } & DeprecatedResumed)

@@ -43,7 +43,7 @@ export type DialingLibp2p = Pick<
 /** @deprecated Use {@link DialingLibp2p}. */
 export type Dialer = DialingLibp2p
 
-/** Options of {@link createServicePeers}. */
+/** Options for {@link createServicePeers}. */
 export interface ServicePeersOptions extends NetworkOptions {
   /**
    * The network's cluster and shards. Defaults to the ones reported by the first service node that

@@ -10,7 +10,7 @@ import type { Service } from './model/peer.ts'
 import type { Probe } from './model/silence.ts'
 import type { PushHost } from './push-host.ts'
 
-/** A service node as a client sees it. */
+/** A client's view of a service node. */
 export interface ServicePeer {
   /** The node's peer id, or its address if the peer id isn't known yet. */
   readonly peerId: string
@@ -218,7 +218,7 @@ export interface ServicePeers extends DeprecatedServicePeers {
   openStream?(peer: ServicePeer, protocols: readonly string[], signal: AbortSignal): Promise<Stream>
 }
 
-/** Dependencies of a client. A light node provides them. */
+/** The dependencies of a client. You can simply pass a light node. */
 export interface ClientComponents {
   readonly servicePeers: ServicePeers
 }
@@ -292,8 +292,7 @@ export interface ManagedServicePeers extends ServicePeers {
   /** True while a usable node is connected. */
   readonly isConnected: boolean
   /**
-   * True once a node that offers a service is connected, or all usable nodes are connected. It
-   * becomes false again if that no longer holds.
+   * True while a node that offers a service is connected, or while all usable nodes are connected.
    */
   readonly isSettled: boolean
   /**

@@ -40,7 +40,8 @@ export interface StoreQueryRequest {
 /** A store-query 3 response, which contains one page of results. */
 export interface StoreQueryResponse {
   /**
-   * The id of the request. Error responses have an empty string or a placeholder (`N/A`) instead.
+   * The id of the request. Some error responses have an empty string or a placeholder (`N/A`)
+   * instead.
    */
   readonly requestId: string
   /** The status code: 200 on success, or 0 if the store node did not send a code. */

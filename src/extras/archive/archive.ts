@@ -34,7 +34,7 @@ export interface ArchivedMessage extends StoredMessage {
   readonly erased?: Identity | undefined
 }
 
-/** Options of {@link Archive.putMany}. */
+/** Options for {@link Archive.putMany}. */
 export interface PutOptions extends ArchiveCallOptions {
   /**
    * The messages that a store node is known to have, whether they are new or already in the
@@ -206,8 +206,8 @@ export interface Archive {
    */
   onConfirm(listener: (messages: readonly ArchivedMessage[]) => void): () => void
   /**
-   * Closes the database. Waits for pending writes to finish, and rejects all other calls with a
-   * {@link ClosedError}. Safe to call more than once.
+   * Closes the database. Waits for messages that are being stored, and rejects all other calls with
+   * a {@link ClosedError}. Safe to call more than once.
    */
   close(): Promise<void>
 }

@@ -37,7 +37,7 @@ import { byTopic } from './receipts.ts'
 import { SCHEMA_VERSION, upgradeSchema } from './schema.ts'
 import { walkMessages } from './walk-chunks.ts'
 
-/** Options of {@link createIndexedDbArchive}. */
+/** Options for {@link createIndexedDbArchive}. */
 export interface IndexedDbArchiveOptions {
   /**
    * How long to wait for another tab to close an older version of the database, in milliseconds.
@@ -57,7 +57,7 @@ export interface IndexedDbArchiveOptions {
 /** @deprecated Use {@link IndexedDbArchiveOptions} instead. */
 export type IndexedDbArchiveInit = IndexedDbArchiveOptions
 
-/** Default options of {@link createIndexedDbArchive}. */
+/** Default options for {@link createIndexedDbArchive}. */
 export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
 
 /**

@@ -234,8 +234,9 @@ export interface ChannelOptions<T, Input = T> {
   readonly maxBytes?: number | undefined
   /**
    * The maximum number of messages to keep in the storage, across all of its channels. This also
-   * limits the length of {@link Channel.messages}. The storage's limits are enforced periodically,
-   * so a full storage may grow by 5% between checks.
+   * limits the length of {@link Channel.messages}, unless `pageSize`, `history: 'all'` or
+   * `loadOlder` asks for more. The storage's limits are enforced periodically, so a full storage
+   * may grow by 5% between checks.
    *
    * @default 10000
    */

@@ -31,7 +31,8 @@ export interface ChannelStatus {
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
   /**
    * How far this device's clock is ahead of the network, in milliseconds (negative if it is
-   * behind). Only set if the clock is off by at least 2 seconds.
+   * behind). Only set if the clock is off by at least 2 seconds. A skew of 10 to 25 seconds is
+   * reported as 10 seconds, because anyone could fake a skew that small.
    *
    * The channel corrects the timestamps of your messages accordingly. If a message with a corrected
    * timestamp is not stored, the next attempt uses the device's uncorrected clock.

@@ -29,7 +29,7 @@ import { createStamp } from './stamp.ts'
 /** `WakuMessage.version` of encrypted payloads. */
 const VERSION = 1
 
-/** Options of {@link encrypt}. Pass either `key` or `publicKey`. */
+/** Options for {@link encrypt}. Pass either `key` or `publicKey`. */
 export interface EncryptOptions {
   /** A symmetric key of 32 bytes. Anyone who has it can read the message. */
   readonly key?: Uint8Array | undefined
@@ -39,7 +39,7 @@ export interface EncryptOptions {
   readonly signingKey?: Uint8Array | undefined
 }
 
-/** Options of {@link decrypt}. Pass either `key` or `privateKey`. */
+/** Options for {@link decrypt}. Pass either `key` or `privateKey`. */
 export interface DecryptOptions {
   /** The 32-byte symmetric key that the message was encrypted with. */
   readonly key?: Uint8Array | undefined

@@ -23,7 +23,7 @@ import {
 } from './options.ts'
 import { createSubscribe, type Subscribe } from './subscribe.ts'
 
-/** Options of {@link FilterClient}. */
+/** Options for {@link FilterClient}. */
 export interface FilterClientInit {
   /** Replaces the clock and timers in tests. @internal */
   readonly platform?: Partial<FilterPlatform> | undefined

@@ -3,7 +3,7 @@ import type { FilterHost } from '../../base/peers/push-host.ts'
 import type { ClientComponents, StreamHost } from '../../base/peers/service-peers.ts'
 import type { CallOptions, ProgressEvent } from '../../options.ts'
 
-/** Default options of {@link FilterClient.subscribe}. */
+/** Default options for {@link FilterClient.subscribe}. */
 export const FILTER_DEFAULTS = {
   timeoutMs: 10_000,
   redundancy: 2
@@ -68,7 +68,7 @@ export interface FilterNodeTopics {
   readonly contentTopics: readonly string[]
 }
 
-/** Options of {@link FilterClient.subscribe}. */
+/** Options for {@link FilterClient.subscribe}. */
 export interface FilterOptions extends CallOptions<FilterProgress> {
   /**
    * How many service nodes to subscribe to at once for each topic, if that many are available.

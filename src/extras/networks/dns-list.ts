@@ -30,7 +30,7 @@ const MAX_LOOKUPS = 4
 /** Maximum number of entries that one search reads, across all trees. */
 const MAX_ENTRIES = 500
 
-/** Options of {@link dnsList}. */
+/** Options for {@link dnsList}. */
 export interface DnsListOptions {
   /**
    * The resolvers to use for TXT records, in order. The next resolver is tried if the previous one

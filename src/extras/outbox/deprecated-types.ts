@@ -8,7 +8,7 @@ export interface OutboxLocks {
   ): Promise<unknown>
 }
 
-/** Deprecated options of {@link createOutbox}. */
+/** Deprecated options for {@link createOutbox}. */
 export interface DeprecatedOutboxOptions {
   /** @deprecated Use `clock` instead. */
   readonly now?: (() => number) | undefined

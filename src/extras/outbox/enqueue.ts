@@ -17,7 +17,7 @@ import type { OutboxKey } from './storage.ts'
 /** How long a key is remembered. */
 const KEY_LIFETIME_MS = 30 * 86_400_000
 
-/** Options of {@link Outbox.enqueue}. */
+/** Options for {@link Outbox.enqueue}. */
 export interface EnqueueOptions {
   /**
    * The id of the new entry. Defaults to a random id.

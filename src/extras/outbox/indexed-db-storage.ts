@@ -9,7 +9,7 @@ import { isReplacedBy, type OutboxStorage, type SavedKey } from './storage.ts'
 const STRICT: IDBTransactionOptions = { durability: 'strict' }
 const VERSION = 2
 
-/** Options of {@link indexedDbStorage}. */
+/** Options for {@link indexedDbStorage}. */
 export interface IndexedDbStorageOptions {
   /**
    * Called when the database is lost. `loss` gives the cause: a script `deleted` the database, a
@@ -36,7 +36,8 @@ export interface IndexedDbStorageOptions {
  *
  * @example
  * ```ts
- * const outbox = await createOutbox({ lightPush, store, storage: indexedDbStorage('my-chat-outbox') })
+ * const storage = indexedDbStorage('my-chat-outbox')
+ * const outbox = await createOutbox({ lightPush, store, storage })
  * ```
  */
 export function indexedDbStorage(

@@ -51,7 +51,7 @@ export interface OutboxComponents {
   readonly node?: Pick<LightNode, 'onStateChange'> | undefined
 }
 
-/** Default options of {@link createOutbox}. */
+/** Default options for {@link createOutbox}. */
 export const OUTBOX_DEFAULTS = {
   maxEntries: 1_000,
   maxBytes: 16 * 1024 * 1024,
@@ -65,7 +65,7 @@ export const OUTBOX_DEFAULTS = {
 
 const MAX_UNORDERED = 64
 
-/** Options of {@link createOutbox}. */
+/** Options for {@link createOutbox}. */
 export interface OutboxOptions extends DeprecatedOutboxOptions {
   /**
    * When an entry counts as delivered. You can override this per message in {@link EnqueueOptions}.
@@ -116,9 +116,10 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    */
   readonly maxEntries?: number | undefined
   /**
-   * The maximum total size of the messages that the outbox keeps, in bytes. Defaults to 16 MiB.
+   * The maximum size of the messages that the outbox keeps, in bytes. Defaults to 16 MiB.
    *
-   * This limit works like `maxEntries` and `maxFinished`, but counts bytes instead of entries.
+   * This limit works like `maxEntries` and `maxFinished`, but counts bytes instead of entries. Like
+   * them, it applies separately to each kind of entry, so the total can be larger.
    *
    * @default 16777216
    */

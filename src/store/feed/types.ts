@@ -4,7 +4,7 @@ import { type DecodedTarget } from '../model/place.ts'
 import type { FollowOptions } from '../options.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 
-/** Options of {@link createFeed}. */
+/** Options for {@link createFeed}. */
 export interface FeedOptions<T> extends Pick<FollowOptions, 'filter' | 'strategy'> {
   /** The codec that decodes payloads into your data. Messages that fail to decode are skipped. */
   readonly codec: Codec<T, never>
@@ -94,8 +94,8 @@ export type Infer<Given> = [Given] extends [unknown] ? unknown : Given
  * The return type of `createFeed`: a {@link TwoWayFeed} if the options are known to include
  * `around`, and a {@link Feed} otherwise.
  *
- * Generic options satisfy the condition below, so a mock of `createFeed` can return a plain feed.
- * The `object &` makes options without `around` satisfy it too.
+ * Options of a generic type also resolve to `Feed`, so a mock of `createFeed` can return a plain
+ * feed. The `object &` in the condition is needed for options that have no `around` property.
  */
 export type FeedFor<T, Given> =
   IsOptional<Given> extends object & { around?: true | undefined } ? Feed<T> : TwoWayFeed<T>

@@ -14,7 +14,7 @@ import type { ErrorCode } from '../../../errors.ts'
  */
 export type NodeOutcome = 'ok' | 'refused' | 'failed' | 'overtaken' | 'cancelled'
 
-/** An outcome and its cause. */
+/** The outcome of a dial, connection or request, along with its cause. */
 export interface NodeResult {
   readonly outcome: NodeOutcome
   /** The status code of the service node's response, if the protocol has status codes. */

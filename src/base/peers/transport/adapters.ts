@@ -4,7 +4,7 @@ import type { AbstractStreamMuxer } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { recordWindow, type YamuxStream } from './receive-window.ts'
 
-/** An element of libp2p's `connectionEncrypters`, such as `noise()`. */
+/** A connection encrypter factory for libp2p's `connectionEncrypters`, such as `noise()`. */
 export type CreateEncrypter<Components> = (components: Components) => ConnectionEncrypter
 
 /** Microtasks without a write before the batch is sent. One call needs fewer. */
@@ -111,7 +111,7 @@ function batchPerTurn<Secured extends { readonly connection: MessageStream }>(
   return secured
 }
 
-/** Creates a muxer factory, for libp2p's `streamMuxers`. */
+/** A stream muxer factory for libp2p's `streamMuxers`, such as `yamux()`. */
 export type CreateMuxer<Components> = (components: Components) => StreamMuxerFactory
 
 /** The reference node closes the connection if more bytes than this are unacknowledged on one stream. */

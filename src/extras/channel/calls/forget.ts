@@ -32,8 +32,9 @@ interface Target {
  * whether or not the channels are open, and even if the storage quota is exhausted.
  *
  * @param storage - the `storage` that you passed to {@link openChannel}
- * @throws a {@link StorageError} if the storage fails. The reason is `blocked` if a frozen tab or
- * another process is still using the topic, in which case you should try again later.
+ * @throws a {@link StorageError} if the storage fails. The reason is `blocked` if a frozen tab is
+ * still using the topic or another process is using the storage, in which case you should try again
+ * later.
  *
  * @example
  * ```ts
@@ -61,8 +62,9 @@ export async function forgetTopic(
  * tabs. The next call with the same name starts a new consumer.
  *
  * @param storage - the `storage` that you passed to {@link openChannel}
- * @throws a {@link StorageError} if the storage fails. The reason is `blocked` if a frozen tab or
- * another process is still running the consumer, in which case you should try again later.
+ * @throws a {@link StorageError} if the storage fails. The reason is `blocked` if a frozen tab is
+ * still running the consumer or another process is using the storage, in which case you should try
+ * again later.
  *
  * @example
  * ```ts
