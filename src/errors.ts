@@ -402,7 +402,7 @@ export class NotStoredError extends WakuLightError {
   }
 }
 
-/** A file is no longer available: every store node responded, but none has all of its parts. */
+/** A file is unavailable: every store node responded, but none has all of its parts. */
 export class FileExpiredError extends WakuLightError {
   override readonly name: string = 'FileExpiredError'
   override readonly code = 'ERR_FILE_EXPIRED'

@@ -39,7 +39,8 @@ export interface OutgoingMessage {
    * becomes 18 s old, the message is no longer sent, because no store node would keep it, and the
    * push ends with an `error`.
    *
-   * This age limit doesn't apply to ephemeral messages, or to a timestamp that you set.
+   * If the message is ephemeral or you set the timestamp yourself, the timestamp is never
+   * refreshed, and the age limit doesn't apply.
    */
   readonly timestamp?: TimeInput | undefined
   /**

@@ -71,8 +71,9 @@ export interface PreparedMessage {
 }
 
 /**
- * The result of {@link LightPushClient.push}. If the push ended while it was still waiting for its
- * turn, nothing was sent, and the {@link PreparedMessage} properties are absent.
+ * The result of {@link LightPushClient.push}. If the push ended while it was still waiting for a
+ * connection or for its turn at a service node, nothing was sent, and the {@link PreparedMessage}
+ * properties are absent.
  */
 export interface PushResult extends Partial<PreparedMessage> {
   /**

@@ -178,12 +178,13 @@ export interface ServicePeers extends DeprecatedServicePeers {
    */
   candidates(protocols?: readonly string[]): readonly ServicePeer[]
   /**
-   * Reports whether a service node's response was valid, which affects its rank in
+   * Reports whether a service node's response was successful, which affects its rank in
    * {@link ServicePeers.candidates}. You don't need to report failures of
    * {@link ServicePeers.request} itself.
    *
    * @param protocols - the request's protocols
-   * @param error - the problem with the response. Omit this if the response was valid
+   * @param error - the problem with the response, such as an error status or invalid data. Omit
+   * this if there was none
    */
   reportResult?(peer: ServicePeer, protocols: readonly string[], error?: Error): void
   /**

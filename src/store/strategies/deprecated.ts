@@ -5,6 +5,6 @@ export type MergeOptions = SourcesOptions
 
 /**
  * @deprecated Use {@link sources} instead. This is now an alias for it, which returns the same
- * messages but downloads them from every node.
+ * messages but downloads them from each of the nodes that it reads.
  */
 export const fillGaps: typeof sources = sources
