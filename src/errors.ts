@@ -258,7 +258,7 @@ export class ConnectionError extends WakuLightError {
   override readonly code = 'ERR_CONNECTION'
 }
 
-/** An address cannot be opened in this environment. */
+/** An address can't be dialed from this environment. */
 export class AddressError extends WakuLightError {
   override readonly name: string = 'AddressError'
   override readonly code = 'ERR_ADDRESS'

@@ -289,7 +289,10 @@ export interface SyncOptions {
   readonly jitterMs?: number
 }
 
-/** Options for resume, which fetches the messages that the service node missed. */
+/**
+ * Options for the `resume` feature, which lets this service node fetch the messages that it missed,
+ * for example while it was down.
+ */
 export interface ResumeOptions extends DeprecatedResumeOptions {
   /**
    * How far back to fetch missed messages, in milliseconds. The window never extends beyond what

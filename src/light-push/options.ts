@@ -164,12 +164,13 @@ export interface PushOptions extends CallOptions<PushProgress> {
    */
   readonly redundancy?: number | undefined
   /**
-   * How to confirm delivery. With `'stored'`, the client publishes the message and then looks it up
-   * on store nodes, checking several times before it considers the message missing. If other nodes
-   * don't have the message, the client sends them the same bytes. {@link PushResult.stored} has the
-   * outcome.
+   * How to confirm delivery.
    *
-   * `'stored'` requires `new LightPushClient(node, { store })`.
+   * - `'published'`: a service node has accepted and relayed the message.
+   * - `'stored'`: after publishing, the client also looks the message up on store nodes, checking
+   *   several times before it considers the message missing. If nodes other than the one that
+   *   accepted the message don't have it, the client pushes the same bytes to them too. See
+   *   {@link PushResult.stored} for the outcome. Requires `new LightPushClient(node, { store })`.
    *
    * @default 'published'
    */

@@ -8,8 +8,8 @@ export interface ProofContext {
   readonly signal: AbortSignal
   /**
    * True if a service node rejected the previous proof for this message. In that case, fetch a new
-   * Merkle path and also use a new message id, because nodes report an outdated root and a reused
-   * id in the same way.
+   * Merkle path and also use a new RLN message id, because the rejection doesn't say whether the
+   * root was outdated or the id was reused.
    */
   readonly isRenewal: boolean
 }

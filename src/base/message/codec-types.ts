@@ -4,7 +4,7 @@
 
 import type { Codec } from './codec.ts'
 
-/** The type of the `codec` option when it isn't known whether the call has a codec. */
+/** The type of the `codec` option in code that works both with and without a codec. */
 export type MaybeCodec = Partial<Codec<unknown, never>>
 
 /** Resolves to `Typed` for a call with a codec, and to `Plain` for a call without a codec. */

@@ -84,8 +84,8 @@ export interface Codec<T, Input = T> {
   /**
    * Decodes a message, or throws if the message doesn't belong to this app.
    *
-   * If the thrown error has `isForOthers: true`, the message is counted as undecodable, but the
-   * error isn't reported.
+   * If the message is meant for another recipient, throw an error with `isForOthers: true`. The
+   * message still counts as undecodable, but the error isn't reported.
    */
   decode(message: WakuMessage): DecodedContent<T> | Promise<DecodedContent<T>>
 }

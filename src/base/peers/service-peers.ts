@@ -247,7 +247,7 @@ export interface KnownPeer {
   readonly isConnected: boolean
   /**
    * The services that the node offers, or undefined if they are unknown. Until the node is
-   * connected, the list comes from its source.
+   * connected, these are the services listed by the discovery source that found it.
    */
   readonly services: readonly Service[] | undefined
   /**
@@ -256,8 +256,8 @@ export interface KnownPeer {
    */
   readonly error?: Error
   /**
-   * The latest outcome and recent request duration for each service that has been used. Undefined
-   * until a service has been used.
+   * For each service that has been used on this node, the outcome of the last request and the
+   * average duration of recent requests. Undefined until a service has been used.
    */
   readonly health?: Readonly<Partial<Record<Service, ServiceHealth>>>
 }
@@ -278,8 +278,8 @@ export interface RequestQueue {
 }
 
 /**
- * Service peers that run on a libp2p instance and expose their state. Call `close()` when you no
- * longer need them.
+ * Manages the connections to service nodes over a libp2p instance, and reports their state. Call
+ * `close()` when you no longer need it.
  */
 export interface ManagedServicePeers extends ServicePeers {
   /** All known service nodes, including where each came from and why it is or isn't being used. */
@@ -293,7 +293,8 @@ export interface ManagedServicePeers extends ServicePeers {
   /** True while a usable node is connected. */
   readonly isConnected: boolean
   /**
-   * True while a node that offers a service is connected, or while all usable nodes are connected.
+   * True if no more connection attempts are needed: either a connected node offers at least one
+   * service, or all usable nodes are already connected.
    */
   readonly isSettled: boolean
   /**
@@ -316,7 +317,7 @@ export interface ManagedServicePeers extends ServicePeers {
   /**
    * Connects to a node that offers the given service.
    *
-   * @param onFailure - called when a node fails
+   * @param onFailure - called for each node that can't be reached or used
    * @throws the same errors as {@link ManagedServicePeers.connect}
    */
   find(

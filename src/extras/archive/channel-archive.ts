@@ -130,7 +130,10 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
   scrub?(): Promise<void>
   /** Returns all marks whose keys start with the given prefix. */
   getMarks(prefix: string): Promise<Map<string, unknown>>
-  /** Like {@link Archive.onAdd}, but reports receipts and doesn't read the messages. */
+  /**
+   * Calls a listener when new messages arrive. Unlike {@link Archive.onAdd}, it passes a
+   * {@link Receipt} for each message, and doesn't load the messages from the database.
+   */
   onArrival(listener: (...event: ArrivalEvent) => void): () => void
 }
 

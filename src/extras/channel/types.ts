@@ -99,11 +99,10 @@ export interface SendOptions {
 /**
  * The result of {@link Channel.cancel}.
  *
- * - `cancelled`: no service node accepted the message, and only a service node that rejected it can
- *   have seen it. The message is removed from `messages`.
- * - `may-have-left`: an attempt to send the message had already started, and its outcome is
- *   unknown. The message stays in `messages`, with the status `unknown` until a service node
- *   delivers it.
+ * - `cancelled`: the message was never sent, or every service node that received it rejected it. It
+ *   is removed from `messages`.
+ * - `may-have-left`: sending had already started, and the outcome is unknown. The message stays in
+ *   `messages`, with the status `unknown` until it is received back from a service node.
  * - `sent`: a service node had already accepted the message. It stays in `messages`.
  */
 export type CancelOutcome = 'cancelled' | 'may-have-left' | 'sent'
@@ -259,12 +258,13 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Waits until the channel has fetched the newest messages that the store nodes currently have.
    * With `history: 'all'`, waits for the entire history.
    *
-   * Call this method after the user logs in. It skips the retry delay after a failed `connect`, and
-   * lets the tabs call `connect` again if the service nodes reject the peer id.
+   * Call this method after the user logs in, so that the channel reconnects right away. It retries
+   * a failed `connect` immediately. If the service nodes are rejecting the light node's peer id, it
+   * also lets each tab that shares the storage call `connect` again.
    *
    * @throws a {@link TimeoutError} if `timeoutMs` elapses. Its `cause` is
    * {@link ChannelStatus.error}.
-   * @throws the error that explains why no store node is responding, if you didn't set `timeoutMs`
+   * @throws the underlying error if no store node responds and you didn't set `timeoutMs`
    * @throws a {@link LimitExceededError} if the entire history is too large
    */
   synced(options?: WaitOptions): Promise<void>

@@ -38,8 +38,8 @@ export interface OutboxComponents {
    */
   readonly storage: OutboxStorage
   /**
-   * The store client, used to check whether a message was sent when its push got no response.
-   * Required for `confirm: 'stored'` and `restamp`.
+   * The store client. If a push gets no response, the outbox uses this client to check whether the
+   * message went through. Required for `confirm: 'stored'` and `restamp`.
    */
   readonly store?: Pick<StoreClient, 'has'> | undefined
   /**

@@ -75,8 +75,8 @@ export interface Resume extends DeprecatedResumeMethods {
    */
   loadOlder(count: number, options?: CallOptions): Promise<boolean>
   /**
-   * Returns the time ranges in which the archive is complete, meaning that it has every message
-   * that a store node had when it was queried.
+   * Returns the time ranges for which the archive is complete. In these ranges, the archive has
+   * every message that the queried store node had at the time.
    */
   ranges(options?: { readonly signal?: AbortSignal }): Promise<readonly TimeRange[]>
 }

@@ -27,9 +27,9 @@ export interface SyncResult {
   readonly outcome: 'in-sync' | 'reconciled' | 'partial' | 'mismatch'
   /** The number of payloads received from the peer. */
   readonly rounds: number
-  /** The number of bytes sent to compare the archives, excluding transferred messages. */
+  /** The number of bytes sent while comparing the archives, excluding transferred messages. */
   readonly sentBytes: number
-  /** The number of bytes received to compare the archives, excluding transferred messages. */
+  /** The number of bytes received while comparing the archives, excluding transferred messages. */
   readonly receivedBytes: number
   /**
    * The number of new messages added to the local archive, whether they were transferred by the

@@ -25,8 +25,8 @@ export interface NodeSource {
   /**
    * Yields service nodes one at a time. The light node stops iterating once it has enough.
    *
-   * @throws the signal's reason if the search is aborted, or the error that prevents reading more
-   * nodes
+   * @throws the signal's reason if the search is aborted, or the underlying error if the search
+   * can't continue
    */
   find(signal: AbortSignal): AsyncIterable<FoundNode>
 }

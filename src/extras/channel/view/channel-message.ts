@@ -20,7 +20,7 @@ export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'fa
 
 /** A message in a channel. This object is immutable: each change creates a new one. */
 export interface ChannelMessage<T> {
-  /** The id of the message, which is the same in every browser. */
+  /** The id of the message, which is the same for all participants. */
   readonly id: string
   readonly data: T
   /**

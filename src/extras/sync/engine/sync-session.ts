@@ -108,7 +108,9 @@ export interface SyncStep {
   readonly peerTopics?: readonly string[]
   /** The next frame to send to the peer, which may be empty. If this is absent, send nothing. */
   readonly reply?: Uint8Array<ArrayBuffer>
-  /** The messages that the peer is missing, according to this payload. */
+  /**
+   * The ids of the messages that the peer is missing, based on the payload processed in this step.
+   */
   readonly toSend: readonly SyncId[]
   /**
    * The messages that are missing locally, according to the peer. They might not match the filter,
