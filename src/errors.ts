@@ -206,7 +206,8 @@ export class RemoteStatusError extends WakuLightError {
   /** The service node's description of the status, or an empty string if it sent none. */
   declare readonly statusDesc: string
   /**
-   * The request id in the response. For most errors, nodes send a placeholder or an empty string.
+   * The request id in the service node's response. For most errors, this is a placeholder or an
+   * empty string rather than the real id.
    */
   declare readonly requestId: string
   /** Peer id of the service node. */
@@ -275,7 +276,7 @@ export class AddressError extends WakuLightError {
 export class ClusterMismatchError extends WakuLightError {
   override readonly name: string = 'ClusterMismatchError'
   override readonly code = 'ERR_CLUSTER_MISMATCH'
-  /** The cluster id in use. */
+  /** The cluster id that the service node was expected to have. */
   readonly clusterId: number
   /** The service node's cluster id, or undefined if it didn't report one. */
   readonly remoteClusterId: number | undefined
@@ -301,9 +302,9 @@ export class ShardMismatchError extends WakuLightError {
   override readonly code = 'ERR_SHARD_MISMATCH'
   /** The shards reported by the first service node to respond. The light node keeps using these. */
   readonly shards: readonly number[]
-  /** The shards of the other node. */
+  /** The shards reported by the service node that disagrees with the first node to respond. */
   readonly remoteShards: readonly number[]
-  /** Peer id of the other node. */
+  /** The peer id of the service node that reported the conflicting shards (`remoteShards`). */
   readonly peerId: string
 
   constructor(shards: readonly number[], remoteShards: readonly number[], peerId: string) {
@@ -387,8 +388,8 @@ export class IncompleteHistoryError extends WakuLightError {
 }
 
 /**
- * There is no confirmation that a store node received a pushed message, a channel's messages, or
- * the parts of a file.
+ * One or more messages are not known to have reached a store node. This can apply to a pushed
+ * message, a channel's messages, or the parts of a file.
  */
 export class NotStoredError extends WakuLightError {
   override readonly name: string = 'NotStoredError'

@@ -8,7 +8,10 @@ import {
 import { assertArgument, messageOf, RlnError } from './errors.ts'
 import { toEpoch } from './values.ts'
 
-/** The range of message ids that one device may use. */
+/**
+ * The range of message ids that one device may use. Each rate limit proof uses a message id, which
+ * is a number that a member may use only once per epoch.
+ */
 export interface MessageIdRange {
   /** The lowest id in the range. Ids start at 0. */
   readonly first: number

@@ -11,10 +11,12 @@ import { untilAborted } from './until-aborted.ts'
 import { toCommitment } from './values.ts'
 
 /**
- * Creates a prover, which generates a rate limit proof for each message. This decrypts the
- * keystore, checks its membership and warms up the worker that generates the proofs.
+ * Creates a prover, which generates a rate limit proof for each message. The call decrypts the
+ * keystore, checks the RLN membership that it contains, and warms up the worker that generates the
+ * proofs.
  *
- * On a device that hasn't used the membership before, messages wait until the next epoch.
+ * On a device that hasn't used the membership before, messages wait until the next epoch (the
+ * period over which the quota is counted).
  *
  * @throws an {@link RlnError} if the prover can't be created
  * @throws the signal's reason if the call is aborted

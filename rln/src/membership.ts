@@ -6,7 +6,7 @@ import { TREE_DEPTH, toRoot } from './values.ts'
 export interface Membership {
   /** The number of messages that the member may send per epoch. */
   readonly limit: number
-  /** The index of the member's leaf in the tree. */
+  /** The index of the member's leaf in the Merkle tree of all members. */
   readonly index: number
   /** The member's Merkle path: the 20 sibling hashes, ordered from the leaf up to the root. */
   readonly path: readonly bigint[]
@@ -17,7 +17,7 @@ export interface Membership {
   readonly expiresAtMs?: number | undefined
 }
 
-/** Provides membership data to the prover, which caches the results. */
+/** Looks up RLN memberships and Merkle roots for the prover, which caches the results. */
 export interface MembershipSource {
   /**
    * Looks up a membership by its identity commitment. Resolves with `undefined` if the commitment

@@ -40,7 +40,8 @@ export interface ProverOptions {
   /** The tree index of the membership to use, if the keystore holds several memberships. */
   readonly treeIndex?: number | undefined
   /**
-   * The range of message ids that this device may use. Defaults to all of the membership's ids.
+   * The range of RLN message ids that this device may use. Each proof uses one id, and a member may
+   * use each id only once per epoch. Defaults to all the ids that the membership allows.
    *
    * **Devices and origins that share a keystore must use ranges that don't overlap.**
    */
@@ -48,14 +49,17 @@ export interface ProverOptions {
   /** The length of the network's epoch, in seconds. @default 600 */
   readonly epochSeconds?: number | undefined
   /**
-   * The file in which the prover records used message ids. Only used in Node.js. Defaults to
-   * `.waku-light-rln/counters.sqlite` in the user's home directory.
+   * The file in which the prover records the message ids that it has used. A message id is a number
+   * that each proof needs, and that a member may use only once per epoch.
+   *
+   * This option only applies in Node.js. Defaults to `.waku-light-rln/counters.sqlite` in the
+   * user's home directory.
    */
   readonly counterFile?: string | undefined
   /**
    * If true, the prover doesn't check the membership or load its files until the first message is
-   * sent, so your app can start offline. As a result, only the tab that sends messages runs a
-   * worker.
+   * sent, so your app can start offline. It also means that only the tab that sends messages starts
+   * a worker to generate proofs.
    */
   readonly lazy?: boolean | undefined
   /**

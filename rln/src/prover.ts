@@ -17,8 +17,8 @@ import {
 /** Generates rate limit proofs. Pass it as the `proof` option of a push, an outbox or a channel. */
 export interface Prover {
   /**
-   * Generates the proof for a message. Each call uses up one message id, even when it replaces a
-   * proof that a service node rejected.
+   * Generates the rate limit proof for a message. Each call uses up one message id from the quota
+   * for the epoch, even when the new proof replaces one that a service node rejected.
    */
   (
     message: ProvedMessage,
@@ -29,8 +29,9 @@ export interface Prover {
     }
   ): Promise<Uint8Array<ArrayBuffer>>
   /**
-   * Does the slow preparation for a proof and, if the quota is used up, reports how long to wait.
-   * waku-light calls this method before it sets a message's timestamp.
+   * Does the slow work that precedes a proof, such as warming up the worker. If the quota is used
+   * up, the result says how long to wait. waku-light calls this method before it sets a message's
+   * timestamp.
    */
   prepare(context?: {
     readonly signal?: AbortSignal | undefined

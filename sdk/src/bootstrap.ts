@@ -16,7 +16,10 @@ export interface DefaultBootstrap {
    * network has no `discovery`, you must also set `serviceNodes`. Defaults to The Waku Network.
    */
   readonly network?: Network | undefined
-  /** The prover that generates a rate limit proof for each message sent to this network. */
+  /**
+   * The prover that generates a rate limit proof for each message sent to the default bootstrap
+   * network.
+   */
   readonly proof?: RateLimitProver | undefined
 }
 

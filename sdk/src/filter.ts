@@ -94,8 +94,9 @@ export class Filter implements IFilter {
   /**
    * Ends the subscriptions of the given decoders.
    *
-   * @returns false if there were no subscriptions on the decoders' shard, or if a content topic's
-   * last subscription ended while no service node was available to notify
+   * @returns false if there were no subscriptions on the decoders' shard. Also returns false if the
+   * call ended the last subscription to a content topic, but there was no service node to send the
+   * unsubscribe request to.
    */
   async unsubscribe<T extends IDecodedMessage>(
     decoders: IDecoder<T> | IDecoder<T>[]

@@ -138,8 +138,8 @@ export class WakuNode implements LightNode {
   }
 
   /**
-   * Connects to a service node and adds it to the nodes in use. The returned stream is closed after
-   * 10 s, because requests open their own streams.
+   * Connects to a service node and adds it to the nodes that this light node uses. Returns a stream
+   * that is closed after 10 s. Requests don't need this stream, because they open their own.
    */
   async dial(...[peer, protocols]: Parameters<IWaku['dial']>): ReturnType<IWaku['dial']> {
     const clients = { store: this.store, lightpush: this.lightPush, filter: this.filter }
@@ -178,12 +178,12 @@ export class WakuNode implements LightNode {
   /**
    * Waits until each of the given protocols is supported by a connected service node.
    *
-   * As in `@waku/sdk`, if a service node is already connected when you call this method, the
-   * promise always resolves, regardless of which protocols that node supports. In that case, the
-   * method only waits for protocols that you specify explicitly, and for at most 10 s.
+   * As in `@waku/sdk`, the behaviour is different if a service node is already connected when you
+   * call this method. It then waits for at most 10 s, and only for the protocols that you specify
+   * explicitly. After that, the promise resolves even if no node supports them.
    *
-   * @throws a {@link NoUsablePeerError} if the timeout expires. Its `failures` lists the reason for
-   * each service node.
+   * @throws a {@link NoUsablePeerError} if the timeout expires. Its `failures` property lists the
+   * reason for each service node.
    */
   async waitForPeers(protocols?: Protocols[], timeoutMs?: number): Promise<void> {
     const session = await this.#getSession().catch((error) => {

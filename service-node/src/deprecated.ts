@@ -101,8 +101,8 @@ export interface DeprecatedResumed {
    */
   readonly completeness: 'complete' | 'unverifiable'
   /**
-   * Whether the clock appears to have been set back, because the database was marked as complete up
-   * to a time in the future.
+   * Whether the clock appears to have been set back: the database was marked as complete up to a
+   * time that is still in the future.
    *
    * @deprecated There is no replacement.
    */

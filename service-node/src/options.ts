@@ -53,9 +53,9 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * that are already in the database stay there, but are hidden from clients.
    *
    * The nodes listed in `peers` may still relay messages from other applications. This node
-   * forwards those messages to its other peers, but doesn't store them. If relay missed any of
-   * them, resume and sync download them and then discard them. To avoid downloading them again, the
-   * node remembers the last 250,000 discarded messages until it stops.
+   * forwards those messages to its other peers, but doesn't store them. If it misses any of them on
+   * relay, the `resume` and `sync` features download and then discard them. To avoid downloading
+   * them again, the node remembers the last 250,000 discarded messages until it stops.
    */
   readonly applications?: readonly string[]
   /**
@@ -133,7 +133,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    */
   readonly retention?: Partial<Retention>
   /**
-   * The maximum size of a message in bytes, as encoded by the reference node, logos-delivery.
+   * The maximum size of an encoded message, in bytes. The size includes empty fields, because that
+   * is how the reference node (logos-delivery) encodes messages.
    *
    * @default 153600
    */
@@ -230,7 +231,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * How long a client has to read a response, measured from the start of the request, in
    * milliseconds.
    *
-   * Defaults to 30 s, which is extended for a slow client as long as it sustains 3 kB/s.
+   * Defaults to 30 s. With the default, a slow client gets more time as long as it sustains 3 kB/s.
    */
   readonly requestTimeoutMs?: number
   /**
@@ -260,8 +261,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    *
    * Each method is called with the details first and the message second, so `pino()` and `console`
    * work as they are. For a logger that expects the message first, swap the two arguments, as in
-   * `warn: (details, message) => log.warn(message, details)`. Note that a light node's logger takes
-   * its arguments in the opposite order.
+   * `warn: (details, message) => log.warn(message, details)`. Note that a light node, unlike a
+   * service node, passes the message first.
    */
   readonly logger?: Logger
 }
@@ -295,15 +296,15 @@ export interface SyncOptions {
  */
 export interface ResumeOptions extends DeprecatedResumeOptions {
   /**
-   * How far back to fetch missed messages, in milliseconds. The window never extends beyond what
-   * `retention` keeps. Defaults to 6 hours.
+   * How far back to fetch missed messages, in milliseconds. This never goes back further than the
+   * history that the `retention` option keeps. Defaults to 6 hours.
    *
    * @default 21600000
    */
   readonly windowMs?: number
   /**
    * How often the service node compares its newest messages with a peer's, in milliseconds. This
-   * recovers messages that relay lost.
+   * recovers messages that were lost while being relayed.
    *
    * @default 60000
    */

@@ -46,9 +46,9 @@ export interface ServiceNode {
    */
   remove(target: RemoveTarget, options?: RemoveOptions): Promise<RemoveResult>
   /**
-   * Resolves with the result of the first resume, in which the service node fetches the messages
-   * that were relayed while it was down. The promise never rejects. Later results are reported in
-   * the log and the metrics.
+   * Resolves with the result of the service node's first attempt to fetch the messages that were
+   * relayed while it was down. The promise never rejects. The results of later attempts are
+   * reported in the log and the metrics.
    */
   readonly resumed: Promise<Resumed>
   /**

@@ -34,10 +34,10 @@ export interface OutgoingMessage {
    * The message's timestamp, as a `Date` or in nanoseconds since the Unix epoch. Defaults to the
    * current time, adjusted so that no two messages share a timestamp.
    *
-   * A default timestamp is refreshed while the message is waiting, unless the message may already
-   * have been sent. With a rate limit prover, it is refreshed at most once. If the timestamp
-   * becomes 18 s old, the message is no longer sent, because no store node would keep it, and the
-   * push ends with an `error`.
+   * A default timestamp is refreshed while the message is waiting to be sent, unless the message
+   * may already have been sent. With a rate limit prover, it is refreshed at most once. Once the
+   * timestamp is 18 s old, no store node would keep the message, so the client stops trying to send
+   * it and the push ends with an `error`.
    *
    * If the message is ephemeral or you set the timestamp yourself, the timestamp is never
    * refreshed, and the age limit doesn't apply.
@@ -116,8 +116,9 @@ export type PushProgress =
 /** Options for {@link LightPushClient.push}. */
 export interface PushOptions extends CallOptions<PushProgress> {
   /**
-   * The pubsub topic (shard) to publish on. By default, it is derived from the content topic, or is
-   * the only pubsub topic in use.
+   * The pubsub topic (shard) to publish on. With automatic sharding, it is derived from the content
+   * topic by default. Otherwise it defaults to the network's only pubsub topic, and is required if
+   * there are several.
    */
   readonly pubsubTopic?: string | undefined
   /**
@@ -140,9 +141,9 @@ export interface PushOptions extends CallOptions<PushProgress> {
    * The maximum number of attempts across all service nodes. Defaults to the client's
    * `maxAttempts`.
    *
-   * By default, trying a node that serves other shards doesn't count as an attempt, as long as
-   * another node may serve the message's shard. It does count if you set `maxAttempts` or
-   * `retry: false`.
+   * By default, if a node turns out not to serve the message's shard, that attempt isn't counted,
+   * as long as another node may serve the shard. If you set `maxAttempts` or `retry: false`, such
+   * attempts are counted too.
    */
   readonly maxAttempts?: number | undefined
   /**
@@ -154,11 +155,11 @@ export interface PushOptions extends CallOptions<PushProgress> {
   readonly retry?: boolean | undefined
   /**
    * The number of service nodes that should accept the message. They are contacted in parallel.
-   * Once one has accepted it, the push gives up on any node that is unresponsive for about three
-   * seconds.
+   * Once one of them has accepted the message, the client stops waiting for any node that is
+   * unresponsive for about three seconds.
    *
-   * Even with a redundancy of 1, the client tries other nodes if the first makes no progress for a
-   * second and there are attempts left.
+   * Even with a redundancy of 1, the client tries other nodes if the first one makes no progress
+   * for one second and there are attempts left.
    *
    * @default 1
    */
@@ -212,9 +213,11 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * The maximum number of attempts per push, across all service nodes. Defaults to 5. Unless you
-   * set a limit, "too many requests" responses don't count, and neither does the first attempt on
-   * each node that serves other shards.
+   * The maximum number of attempts per push, across all service nodes. Defaults to 5.
+   *
+   * Two kinds of attempt don't count towards the default limit: those that get a "too many
+   * requests" response, and the first attempt on each node that serves shards other than the
+   * message's. If you set a limit yourself, they do count.
    */
   readonly maxAttempts?: number | undefined
   /**
@@ -223,8 +226,8 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
    */
   readonly attemptTimeoutMs?: number | undefined
   /**
-   * The initial backoff before the client retries the same service nodes, in milliseconds. It
-   * doubles after each pause.
+   * The initial backoff before the client retries the same service nodes, in milliseconds. The
+   * backoff doubles each time, up to `maxBackoffMs`.
    *
    * @default 500
    */

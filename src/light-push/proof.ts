@@ -9,15 +9,15 @@ export interface ProofContext {
   /**
    * True if a service node rejected the previous proof for this message. In that case, fetch a new
    * Merkle path and also use a new RLN message id, because the rejection doesn't say whether the
-   * root was outdated or the id was reused.
+   * Merkle root was outdated or the message id had already been used.
    */
   readonly isRenewal: boolean
 }
 
 /**
- * Creates the rate limit proof for a message. The message already has its timestamp, and must be
- * sent within 18 s of that time. If the quota is exhausted, throw an error with a `waitUntilMs`
- * property.
+ * A function that creates the rate limit proof for a message. The message already has its
+ * timestamp, and must be sent within 18 s of that time. If the quota of proofs is exhausted, the
+ * function should throw an error with a `waitUntilMs` property.
  */
 export interface RateLimitProver {
   (
@@ -26,10 +26,11 @@ export interface RateLimitProver {
     context?: ProofContext
   ): Uint8Array | Promise<Uint8Array>
   /**
-   * Does any slow preparation before each message gets its timestamp. A prover that has this method
-   * is given one new message at a time.
+   * Does any slow preparation for a proof. It is called before each message gets its timestamp. If
+   * a prover has this method, new messages are passed to the prover one at a time.
    *
-   * @returns the time at which the quota resets if it is exhausted, on the same clock as `nowMs`
+   * @returns undefined if a proof can be generated now. If the quota is exhausted, returns
+   * `{ waitUntilMs }`: the time at which the quota resets, on the same clock as `nowMs`.
    */
   prepare?:
     | ((context: {

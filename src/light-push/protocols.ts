@@ -11,7 +11,7 @@ import {
 import { ProtocolViolationError } from '../errors.ts'
 import type { PushOutcome, PushReason, PushStatus } from './result.ts'
 
-/** A version of the light push protocol. */
+/** Encodes requests and decodes responses for one version of the light push protocol. */
 export interface LightPushProtocol {
   /** The protocol id. */
   readonly protocol: string

@@ -26,7 +26,7 @@ export type PushReason =
   /** The request was not sent. */
   | 'not-sent'
 
-/** The outcome of a push according to one service node's response. */
+/** The outcome of a push, as reported by a single service node. */
 export interface PushOutcome {
   readonly status: PushStatus
   readonly reason: PushReason
@@ -37,7 +37,10 @@ export interface PushOutcome {
   readonly statusCode?: number | undefined
   /** The node's description of the status. */
   readonly statusDesc?: string | undefined
-  /** The number of peers that the service node relayed the message to, if it reported one. */
+  /**
+   * The number of peers that the service node relayed the message to. Undefined if the node didn't
+   * report a number.
+   */
   readonly relayPeerCount?: number | undefined
 }
 
@@ -47,11 +50,12 @@ export interface PushAttempt extends PushOutcome {
   readonly peerId: string
   /** The id of the protocol that was used. Undefined if nothing was sent. */
   readonly protocol?: string | undefined
-  /** Start of the attempt, in milliseconds since the Unix epoch. */
+  /** The time at which the attempt started, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
   readonly durationMs: number
   /**
-   * The reason why there was no response: either an error from this package or the abort reason.
+   * The reason why this attempt got no response: either a waku-light error or, if it was aborted,
+   * the signal's reason.
    */
   readonly error?: AbortSignal['reason']
   /** Whether a retry on the same service node could succeed. */
@@ -92,11 +96,14 @@ export interface PushResult extends Partial<PreparedMessage> {
    */
   readonly anchor?: string | undefined
   /**
-   * Whether a store node has the message, if you passed `confirm: 'stored'`. It is `false` if every
-   * lookup came back empty, and `'unknown'` if a lookup failed or time ran out.
+   * Whether a store node has the message. Only applies if you passed `confirm: 'stored'`. The value
+   * is `false` if every lookup came back empty, or `'unknown'` if a lookup failed or time ran out.
    */
   readonly stored?: boolean | 'unknown' | undefined
-  /** The largest number of relay peers that a node reported. */
+  /**
+   * The number of peers that a service node reported relaying the message to. If several nodes
+   * reported a number, this is the largest.
+   */
   readonly relayPeerCount?: number | undefined
   /** All attempts, in the order they finished. */
   readonly attempts: readonly PushAttempt[]
@@ -114,8 +121,8 @@ export interface PushResult extends Partial<PreparedMessage> {
   /** The likely cause of a rejection, if the service node's own description doesn't explain it. */
   readonly hint?: string | undefined
   /**
-   * The time at which the quota of rate limit proofs resets, in milliseconds since the Unix epoch.
-   * Only set if the quota is exhausted.
+   * When the next quota of rate limit proofs becomes available, in milliseconds since the Unix
+   * epoch. Only set if the current quota is exhausted.
    */
   readonly waitingUntilMs?: number | undefined
 }

@@ -69,7 +69,10 @@ export interface WalkOptions extends StoreCallOptions {
   readonly walker?: WalkStrategy | undefined
 }
 
-/** Options for {@link StoreClient.queryPages}. The strategy determines the type of the pages. */
+/**
+ * Options for {@link StoreClient.queryPages}. The `strategy` option determines the type of the
+ * pages.
+ */
 export interface PagesOptions<Page extends MessagePage = MessagePage> extends WalkOptions {
   /**
    * How to fetch the pages: {@link readAhead}, {@link parallel} or {@link sources}. By default,
@@ -103,11 +106,11 @@ export interface PageOptions
   readonly size?: number | undefined
   /** Returns the page that ends just before this cursor, time or message. */
   readonly before?: PageTarget | null | undefined
-  /** Returns the page that starts just after this cursor or message, or at this time. */
+  /** Selects the page that starts just after this cursor or message, or at this time. */
   readonly after?: PageTarget | null | undefined
   /**
-   * Returns a page centred on this cursor, time or message. If history ends on one side, the page
-   * is filled from the other.
+   * Returns a page centred on this cursor, time or message. If there aren't enough messages on one
+   * side, the page is filled with more from the other.
    */
   readonly around?: PageTarget | null | undefined
 }
@@ -128,7 +131,8 @@ export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions |
    */
   readonly timeoutMs?: number | undefined
   /**
-   * The number at which to stop counting. Counting takes one request per 100 messages.
+   * Stops counting once this many messages have been found. Counting takes one request per 100
+   * messages.
    *
    * @default Infinity
    */
@@ -146,19 +150,21 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    *
    * If you pass a page, you get every message from `page.start` onwards that isn't already in the
    * page. A late message that sorts before `page.start` isn't delivered, because it belongs to the
-   * previous page. If there is no previous page, `follow` starts at the beginning of the page's
-   * criteria. On a page read without a codec, that cursor is `page.beginning`.
+   * previous page. If there is no previous page, `follow` starts at the beginning of the range that
+   * the page's criteria select. For a page that was read without a codec, `page.beginning` is the
+   * cursor for that position.
    */
   readonly after?: FollowStart | null | undefined
   /**
-   * A `FilterClient` that notifies `follow` of new messages, so that it can query the store right
-   * away. Requires `contentTopics` in the criteria.
+   * A `FilterClient` that notifies `follow` of new messages, so that `follow` can query the store
+   * right away. Requires `contentTopics` in the criteria.
    *
-   * While the subscription is working, `follow` only polls every 10 seconds by default. In between,
-   * it fetches just the new messages whenever it is notified, at most twice a second.
+   * While the filter subscription is working, `follow` polls only every 10 seconds by default.
+   * Between polls, it responds to notifications by fetching just the new messages, at most twice a
+   * second.
    *
-   * A message can still take a few seconds to arrive if the store node is rate limiting, or if the
-   * topic is busy and the senders' clocks differ.
+   * A message can still take a few seconds to arrive if the store node is rate limiting requests,
+   * or if the topic is busy and the senders' clocks differ.
    */
   readonly filter?: FollowFilter | undefined
   /**
@@ -186,9 +192,10 @@ export interface LookupOptions extends StoreCallOptions {
    * The criteria to search with if no store node supports lookups by hash. Specify both content
    * topics and a time range.
    *
-   * The topics also restrict the call to their shards, so it doesn't need store nodes that serve
-   * other shards. The same restriction applies automatically if you pass the `messageHash` array
-   * that `push` returned, rather than a copy of it.
+   * The call is also limited to the shards of these topics, so it doesn't need store nodes for any
+   * other shard. You don't have to specify topics for this purpose if you pass the original
+   * `messageHash` array that `push` returned (not a copy): the call is then limited to that
+   * message's shard automatically.
    */
   readonly within?: StoreCriteria | undefined
   /** The shard of the messages, for a caller that wants no search. @internal */

@@ -19,19 +19,19 @@ export interface AccessRequest {
    */
   readonly action: 'push' | 'query' | 'subscribe'
   /**
-   * The content topic that the client wants to access. It is only `undefined` for a query without
-   * content topics. If you allow such a query, `authorize` is also called for each topic that the
-   * query finds.
+   * The content topic that the client wants to access. It is always set, except for a query that
+   * specifies no content topics. If you allow such a query, `authorize` is called again for each
+   * topic that the query finds.
    */
   readonly contentTopic: string | undefined
 }
 
 /**
- * A callback that decides whether to allow a client's request. Return `true` to allow it; any other
- * value refuses it.
+ * A callback that decides whether to allow a client's request. Return `true` to allow the request;
+ * any other value refuses it.
  *
- * If the callback throws or takes more than three seconds, the client is told to retry. If it keeps
- * failing for a minute, the client is refused.
+ * If the callback throws or takes more than three seconds, the client is told to retry. If the
+ * callback keeps failing for a minute, the client is refused.
  */
 export type Authorize = (request: AccessRequest) => boolean | Promise<boolean>
 

@@ -14,8 +14,9 @@ import { type DropReason, PushQueue } from './push-queue.ts'
  */
 export interface FilterOptions {
   /**
-   * The maximum number of clients that can be subscribed at once. When a service node with access
-   * restrictions reaches this limit, a new subscriber replaces a disconnected subscriber.
+   * The maximum number of clients that can be subscribed at once. If the service node restricts
+   * access (with `applications`, `authorize`, `budget` or `requireContentTopics`) and this limit is
+   * reached, a new subscriber replaces one that is disconnected.
    *
    * @default 1000
    */

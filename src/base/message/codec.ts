@@ -45,7 +45,7 @@ export interface DecodedContent<T> {
   readonly signer?: Uint8Array | undefined
   /**
    * When the message was written, in nanoseconds since the Unix epoch. Only set if the payload
-   * records this time in a way that a replay can't change.
+   * records this time in such a way that someone who replays the message can't change it.
    */
   readonly writtenAt?: bigint | undefined
   /**
@@ -108,9 +108,10 @@ export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, I
  * Creates a codec that encodes data as JSON. Data nested more than 1,000 levels deep is rejected,
  * both when encoding and when decoding.
  *
- * If validation fails, `isValid` may run again on your original data, to determine whether the JSON
- * conversion caused the failure. It may also receive the original data in other cases, so that it
- * can remove fields or convert a `Date`. Any changes that it makes are included in the message.
+ * When you send a message, `isValid` may also be called with your original data, before it is
+ * converted to JSON. If validation fails, this shows whether the conversion was the cause. In other
+ * cases, it gives `isValid` a chance to remove fields or convert a `Date`. Any changes that
+ * `isValid` makes are included in the message.
  *
  * @param isValid - checks that a value is a valid message for your app, since anyone can publish
  * anything on a topic. Even on the sender's side, it must accept the value after JSON conversion,
@@ -241,8 +242,9 @@ function assertValid(value: unknown, isValid: Predicate = () => true): void {
 }
 
 /**
- * Creates a codec that encodes text as UTF-8. It rejects objects that have no meaningful string
- * representation.
+ * Creates a codec that encodes text as UTF-8. Encoding throws an {@link InvalidArgumentError} for
+ * an object that has no meaningful string representation, such as one that would become
+ * `[object Object]`.
  */
 export function text(): Codec<string> {
   return {

@@ -7,8 +7,8 @@ import type { IfCodec } from './codec-types.ts'
  */
 export interface DecodedMessage<T = unknown> {
   /**
-   * The message's id, matching its id in a channel. Duplicates of a message share the same id, but
-   * only channels merge them.
+   * The message's id, which is the same id that a channel gives it. Duplicates of a message share
+   * this id, but only channels merge them into one message.
    */
   readonly id: string
   /**
@@ -49,20 +49,21 @@ export interface DecodedMessage<T = unknown> {
 /** Describes the messages that a call skipped because its codec couldn't decode them. */
 export interface Skipped {
   /**
-   * The number of messages that the codec couldn't decode. This includes messages that were
-   * encrypted for someone else, although they don't set `error`.
+   * The number of messages that the codec couldn't decode. Messages that were encrypted for someone
+   * else are included in this count, but aren't reported in `error`.
    */
   readonly undecodable: number
   /**
-   * The first decoding error, ignoring messages that were meant for someone else. If the key is
-   * wrong, the code is `ERR_DECRYPTION`. An error that has no code of its own is reported as
-   * `ERR_INVALID_MESSAGE`.
+   * The first error that caused a message to be skipped. Messages that were meant for someone else
+   * don't count. If the decryption key is wrong, the code is `ERR_DECRYPTION`. An error that has no
+   * code of its own is reported as `ERR_INVALID_MESSAGE`.
    */
   readonly error?: { readonly code: string; readonly message: string } | undefined
 }
 
 /**
- * The progress event that is emitted for each skipped message. It carries the call's running total.
+ * The progress event that is emitted for each message that is skipped because it couldn't be
+ * decoded. It includes the number of messages that the call has skipped so far.
  */
 export type DecodeProgress = ProgressEvent<'codec:undecodable', Skipped>
 
@@ -70,7 +71,10 @@ export type DecodeProgress = ProgressEvent<'codec:undecodable', Skipped>
 export type WithCodec<Options, C, Typed = Options> = IfCodec<
   C,
   Omit<Typed, 'onProgress'> & {
-    /** Called with the call's usual progress events, plus an event for each skipped message. */
+    /**
+     * Called with the same progress events as without a codec, plus a {@link DecodeProgress} event
+     * for each message that is skipped because it couldn't be decoded.
+     */
     readonly onProgress?: DecodeListener<Options> | undefined
   },
   Options
@@ -83,8 +87,9 @@ export type WithCodec<Options, C, Typed = Options> = IfCodec<
 }
 
 /**
- * A progress listener for a call with a codec. A listener written for the same call without a codec
- * is also accepted, so that `{ ...options, codec }` compiles.
+ * The type of the `onProgress` listener in a call that uses a codec. It also accepts a listener
+ * that was written for the same call without a codec, so you can add a codec to existing options
+ * with `{ ...options, codec }`.
  */
 export type DecodeListener<Options> = {
   /**

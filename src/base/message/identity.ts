@@ -38,20 +38,25 @@ export interface Identity {
   /** The message's id, which is the same for all its duplicates. */
   readonly id: string
   /**
-   * An id that the message shares with every replay that someone without its key could create. See
-   * {@link replayId}.
+   * An id for detecting replays. If someone who doesn't have the message's key replays it, the
+   * replay has the same `replayId` as the original.
    */
   readonly replayId: string
-  /** The second id of a message that is encrypted with a public key. See {@link aliasOf}. */
+  /**
+   * The second id of a message that is encrypted with a public key. Anyone can turn such a message
+   * into a different payload that decrypts to the same content, so readers may know the message by
+   * either id.
+   */
   readonly alias?: string | undefined
   /**
-   * Whether the message was written in this browser, based on a mark derived from the browser's
-   * secret.
+   * Whether the message was written in this browser. This is detected from a tag in the message's
+   * `meta` field, which is derived from a secret that only this browser knows.
    */
   readonly isOwn: boolean
   /**
-   * When the message was written, in nanoseconds, or 0 if the id doesn't cover that time. The id of
-   * an encrypted message covers neither `meta` nor the timestamp.
+   * When the message was written, in nanoseconds, or 0 if the message's id isn't derived from that
+   * time. For example, it is 0 for an encrypted message, whose id depends on neither `meta` nor the
+   * timestamp.
    */
   readonly writtenAt: bigint
 }

@@ -38,8 +38,10 @@ export function protobuf<T = Record<string, any>, Input = T>(
  * skip messages that are encrypted or fail to decode.
  *
  * If the type's `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with the original error as
- * its `cause`. With protobufjs, your data can contain a `bigint` or an enum value's name. A `Date`
- * in a field that can't hold a date also throws `ERR_INVALID_ARGUMENT`.
+ * its `cause`.
+ *
+ * With protobufjs, your data can contain a `bigint` or an enum value's name. If you put a `Date` in
+ * a field that can't hold one, sending throws `ERR_INVALID_ARGUMENT`.
  *
  * @throws an {@link InvalidArgumentError} if the type has no `encode` or `decode` method
  */

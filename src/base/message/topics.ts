@@ -27,7 +27,10 @@ export interface Shard {
 export interface AutoSharding {
   /** The network's cluster id, from 0 to 65535. */
   readonly clusterId: number
-  /** The ids of all the network's shards, each from 0 to 1023. The order matters. */
+  /**
+   * The ids of all the network's shards, each from 0 to 1023. The order matters, because each
+   * content topic is mapped to a position in this list.
+   */
   readonly shards: readonly number[]
   /** @deprecated Use `shards` instead. */
   readonly shardCount?: number | undefined

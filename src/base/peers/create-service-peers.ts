@@ -14,15 +14,16 @@ import {
 import type { ManagedServicePeers } from './service-peers.ts'
 
 /**
- * Creates the service peers that the clients need, on top of a libp2p instance that you create and
- * manage yourself. Call it before the first dial, because it registers the metadata handler, and
- * the reference nodes disconnect clients that don't have one.
+ * Creates the {@link ServicePeers} object that clients send their requests through, on top of a
+ * libp2p instance that you create and manage yourself. Call it before the first dial, because it
+ * registers the handler for Waku's metadata protocol, and the reference node (logos-delivery)
+ * disconnects clients that don't have one.
  *
  * It can use any of the instance's transports, but prefers WebSockets and never uses relayed
  * connections.
  *
  * In browsers, libp2p's default connection gater blocks loopback and plain `ws://` addresses. The
- * service peers check addresses themselves, so your gater can allow all of them.
+ * returned object checks addresses itself, so your gater can allow all of them.
  *
  * @throws an {@link InvalidArgumentError} if the options are invalid or conflict with each other
  * @throws an {@link UnsupportedError} if the libp2p version is older than 3.0

@@ -91,8 +91,9 @@ export interface ServicePeersOptions extends NetworkOptions {
    */
   readonly metadataTimeoutMs?: number | undefined
   /**
-   * The maximum number of concurrent requests per service node and service. Additional requests are
-   * queued. Service nodes accept about 200 streams.
+   * The maximum number of concurrent requests to each service node, counted separately for each
+   * service. Additional requests are queued. For comparison, a service node accepts about 200
+   * streams.
    *
    * @default 32
    */
@@ -103,8 +104,8 @@ export interface ServicePeersOptions extends NetworkOptions {
    */
   readonly logger?: Logger | undefined
   /**
-   * Called whenever a dial, a connection or a request ends. Errors thrown by this callback are
-   * printed and otherwise ignored.
+   * Called whenever a dial or a request finishes, or a connection ends. Errors thrown by this
+   * callback are printed and otherwise ignored.
    */
   readonly onEvent?: ((event: NodeEvent) => unknown) | undefined
 }

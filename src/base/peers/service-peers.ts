@@ -44,11 +44,13 @@ export interface ServicePeer {
   recheck?(once?: Probe): void
   /** Moves the node back in the ranking: a call has given up on it, or it lacks a message that another node has. @internal */
   demote?(reason: 'silent' | 'lacking'): void
-  /** An error describing the likely cause, set while the node keeps dropping its connections. */
+  /**
+   * If this service node keeps dropping its connections, an error that describes the likely cause.
+   */
   readonly dropError?: Error | undefined
   /**
-   * Checks whether this node has ever been known by the given peer id or address. If this method is
-   * absent, callers compare the id with `peerId`.
+   * Checks whether this service node has ever been known by the given peer id or address. If this
+   * method is absent, callers compare the value with the node's `peerId` property instead.
    */
   hasId?(peerId: string): boolean
 }
@@ -61,9 +63,9 @@ export function hasId(peer: ServicePeer, peerId: string): boolean {
 /**
  * How far a request has progressed.
  *
- * - `not-sent`: the service node hasn't read any of it.
+ * - `not-sent`: the service node hasn't read any of the request.
  * - `sent`: bytes have been written, but the node might not read them.
- * - `accepted`: the node has agreed to read them.
+ * - `accepted`: the node has agreed to read the request.
  */
 export type DeliveryState = 'not-sent' | 'sent' | 'accepted'
 
@@ -86,8 +88,8 @@ export interface PeerRequest extends DeprecatedPeerRequest {
    */
   readonly isIdempotent?: boolean | undefined
   /**
-   * Called whenever the delivery state changes. The state starts as `not-sent`, and goes back to
-   * `not-sent` if it turns out that the service node read nothing.
+   * Called whenever the request's delivery state changes. The state starts as `not-sent`, and goes
+   * back to `not-sent` if it turns out that the service node didn't read any of the request.
    */
   readonly onDelivery?: ((state: DeliveryState) => void) | undefined
   /** Learns how the link carries the request. @internal */
@@ -159,13 +161,13 @@ export interface ServicePeers extends DeprecatedServicePeers {
    */
   network(signal: AbortSignal): Promise<NetworkConfig>
   /**
-   * Waits until a service node is connected or none can be reached. It keeps waiting while the
-   * device is offline. Call it before {@link ServicePeers.candidates}, so that an unresponsive node
-   * doesn't delay the request.
+   * Waits until a service node is connected, or until it is clear that none can be reached. It
+   * keeps waiting while the device is offline. Call it before {@link ServicePeers.candidates}, so
+   * that an unresponsive node doesn't delay the request.
    *
    * @param protocols - the protocols that you need. If no connected node supports any of them, the
-   * network's node lists are searched for one that does
-   * @throws a {@link ClosedError} if the service peers are closed
+   * network's `discovery` sources are searched for one that does
+   * @throws a {@link ClosedError} if this `ServicePeers` instance is closed
    * @throws the signal's reason if the call is aborted
    */
   waitForConnection?(signal: AbortSignal, protocols?: readonly string[]): Promise<void>
@@ -270,9 +272,9 @@ export interface RequestQueue {
   /** The number of requests in flight. */
   readonly running: number
   /**
-   * The number of queued requests. At most 4096 can be queued, and any more reject with a
-   * {@link LimitExceededError}. For pushes that haven't been attempted yet, only the oldest 16 are
-   * counted.
+   * The number of queued requests. At most 4096 can be queued, and further requests reject with a
+   * {@link LimitExceededError}. This count includes only the oldest 16 of the pushes that are still
+   * waiting for their first attempt.
    */
   readonly waiting: number
 }
@@ -284,7 +286,10 @@ export interface RequestQueue {
 export interface ManagedServicePeers extends ServicePeers {
   /** All known service nodes, including where each came from and why it is or isn't being used. */
   readonly peers: readonly KnownPeer[]
-  /** The error from the last node discovery, if it couldn't read one of the network's sources. */
+  /**
+   * The error from the last node discovery, if one of the network's node sources, such as a DNS
+   * list, couldn't be read.
+   */
   readonly discoveryError: Error | undefined
   /** Set if service nodes disagree about the network. See {@link NodeState.networkError}. */
   readonly networkError?: Error | undefined
@@ -298,8 +303,8 @@ export interface ManagedServicePeers extends ServicePeers {
    */
   readonly isSettled: boolean
   /**
-   * The services that the connected nodes offer. Undefined while no services are known but a node
-   * may still report some.
+   * The services that the connected nodes offer. Undefined if none are known yet, either because no
+   * node is connected or because a connected node hasn't reported its services.
    */
   readonly services: readonly Service[] | undefined
   /**

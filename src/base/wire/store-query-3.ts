@@ -63,8 +63,8 @@ export interface WakuMessageKeyValue {
 }
 
 /**
- * Encodes a store-query 3 request. The direction is always written, because a missing direction
- * means backward.
+ * Encodes a store-query 3 request. The paging direction is always included, because a request
+ * without one is treated as paging backward.
  */
 export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedStoreQueryRequest>(

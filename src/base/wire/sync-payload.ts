@@ -18,7 +18,10 @@ export interface SyncId {
 export interface RangeBounds {
   readonly lower: bigint
   readonly upper: bigint
-  /** The hash of the upper bound (32 bytes). Present only if `upper` equals `lower`. */
+  /**
+   * The message hash (32 bytes) that, together with the timestamp `upper`, marks the end of the
+   * range. Present only if `upper` equals `lower`.
+   */
   readonly upperHash?: Uint8Array
 }
 
@@ -49,8 +52,8 @@ export interface ItemSetRange extends RangeBounds {
 export type SyncRange = SkipRange | FingerprintRange | ItemSetRange
 
 /**
- * The topics that a sync session covers, in the layout that logos-delivery introduced in v0.37. An
- * empty list means all topics.
+ * The topics that a sync session covers, in the payload format that logos-delivery (the reference
+ * service node) introduced in v0.37. An empty list means all topics.
  */
 export interface TopicScope {
   readonly layout: 'topics'
@@ -59,11 +62,12 @@ export interface TopicScope {
 }
 
 /**
- * The shards that a sync session covers, in one of two payload layouts:
+ * The shards that a sync session covers. `layout` selects the wire format of the payload:
  *
- * - `spec`: the layout defined by WAKU-SYNC, which logos-delivery has used since v0.40. The first
- *   range starts at time 0, and a payload without ranges consists of just the scope.
- * - `shards`: the layout that logos-delivery used before v0.37.
+ * - `spec`: the format defined by WAKU-SYNC, which logos-delivery has used since v0.40. The first
+ *   range starts at time 0, and a payload without ranges contains only the cluster id and the
+ *   shards.
+ * - `shards`: the format that logos-delivery used before v0.37.
  */
 export interface ShardScope {
   readonly layout: 'shards' | 'spec'
@@ -73,7 +77,7 @@ export interface ShardScope {
 
 /**
  * A Waku Sync reconciliation payload. Its ranges are contiguous and strictly ascending. The list of
- * ranges can be empty only in the `spec` layout.
+ * ranges can be empty only if `scope.layout` is `'spec'` (see {@link ShardScope}).
  */
 export interface SyncPayload {
   readonly scope: TopicScope | ShardScope
@@ -81,7 +85,8 @@ export interface SyncPayload {
 }
 
 /**
- * A reconciliation payload that has no ranges, in the `topics` or `shards` layout.
+ * A reconciliation payload that has no ranges, in the `topics` or `shards` wire format (see
+ * {@link TopicScope} and {@link ShardScope}).
  *
  * - `no-ranges`: there is nothing left to reconcile.
  * - `mismatch`: the peers have no topic in common.

@@ -17,13 +17,13 @@ export interface ArchivedMessage extends StoredMessage {
    */
   readonly isConfirmed?: boolean | undefined
   /**
-   * True if the message was found to be missing when its time range was compared with a store node.
+   * True if the message arrived after its time range had already been compared with a store node.
    * The user may already have read past it.
    */
   readonly isLate?: boolean | undefined
   /**
-   * The hash of the message as it was originally received. Only set if a channel replaced the
-   * message's impossible timestamp with its arrival time.
+   * The hash of the message as it was originally received. Only set if the message's timestamp was
+   * missing or too far from the local clock, and a channel replaced it with the arrival time.
    */
   readonly originalHash?: Uint8Array | undefined
   /**
@@ -47,14 +47,19 @@ export interface PutOptions extends ArchiveCallOptions {
    */
   readonly marks?: Readonly<Record<string, unknown>> | undefined
   /**
-   * Functions that update {@link Coverage} records in the same transaction, keyed by coverage name.
-   * They must be synchronous and free of side effects, because they may run twice. If any of them
-   * throws, nothing is stored.
+   * Functions that update {@link Coverage} records in the same transaction that stores the
+   * messages. Each key is the name of the record to update.
+   *
+   * The functions must be synchronous and free of side effects, because they may run twice. If any
+   * of them throws, nothing is stored.
    */
   readonly coverage?: Readonly<Record<string, CoverageUpdate>> | undefined
 }
 
-/** Computes the new coverage from the current coverage, which is undefined if none exists yet. */
+/**
+ * Computes an updated {@link Coverage} record, which describes the parts of the message history
+ * that an archive contains. It receives the current record, or undefined if none exists yet.
+ */
 export type CoverageUpdate = (coverage: Coverage | undefined) => Coverage | undefined
 
 /**
@@ -66,13 +71,14 @@ export interface Coverage {
   /** The time from which the archive should contain every message, in nanoseconds. */
   readonly since: bigint
   /**
-   * The time ranges for which the archive has every message that a store node had when it was
-   * queried. The ranges are sorted and don't overlap.
+   * The time ranges that have been compared with a store node. For each range, the archive has
+   * every message that the store node had at the time of the query. The ranges are sorted and don't
+   * overlap.
    */
   readonly compared: readonly TimeRange[]
   /**
-   * The time ranges that were compared again with all store nodes, once no more late messages could
-   * arrive.
+   * The time ranges for which the archive was checked again, against all store nodes, after enough
+   * time had passed that no more late messages could arrive.
    */
   readonly settled: readonly TimeRange[]
 }
@@ -140,8 +146,9 @@ export interface PruneLimits {
  */
 export interface Archive {
   /**
-   * Stores messages and marks in a single transaction. Ephemeral messages and messages that are
-   * already stored are skipped. Concurrent calls may share a transaction.
+   * Stores messages in a single transaction, together with any key-value pairs in
+   * {@link PutOptions.marks}. Ephemeral messages and messages that are already stored are skipped.
+   * Concurrent calls may share a transaction.
    *
    * @returns the messages that were new, in the order in which they were passed
    * @throws an {@link InvalidArgumentError} if an argument is invalid. Nothing is stored.
@@ -174,14 +181,21 @@ export interface Archive {
   /** Counts all messages. */
   count(options?: ArchiveCallOptions): Promise<number>
   /**
-   * Removes old messages, and trims each {@link Coverage} to match.
+   * Removes old messages, and trims each {@link Coverage} (a record of which parts of the history
+   * the archive contains) accordingly.
    *
    * @returns the number of messages removed
    */
   prune(limits: PruneLimits, options?: ArchiveCallOptions): Promise<number>
-  /** Returns the named coverage, or undefined if there is none. */
+  /**
+   * Returns the {@link Coverage} saved under this name, or undefined if there is none. A coverage
+   * records which parts of the message history the archive contains.
+   */
   getCoverage(name: string, options?: ArchiveCallOptions): Promise<Coverage | undefined>
-  /** Returns the value of a mark, or undefined if it is not set. */
+  /**
+   * Returns the value of a mark, or undefined if it is not set. A mark is a small value that is
+   * saved under a key (see {@link PutOptions.marks}).
+   */
   getMark(key: string, options?: ArchiveCallOptions): Promise<unknown>
   /**
    * Sets a mark (a small value saved under a key) without storing any messages. Pass `undefined` to

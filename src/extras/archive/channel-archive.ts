@@ -16,25 +16,25 @@ export interface Receipt extends ArchiveKey {
   /** The id that all copies of the message share. See {@link ChannelArchiveInit.identify}. */
   readonly id: string
   /**
-   * Additional ids that {@link ChannelArchive.findReceipts} can find this receipt by, such as the
-   * second id of a message that was encrypted for a public key.
+   * Additional ids under which {@link ChannelArchive.findReceipts} finds this record. For example,
+   * a message that was encrypted for a public key has two ids, and readers may know it by either.
    */
   readonly names?: readonly string[] | undefined
   /** The size of the payload, in bytes. */
   readonly sizeBytes: number
   /**
    * When the message arrived, according to the local clock. The value is 0 if the message was
-   * stored before the archive started keeping receipts.
+   * stored before the archive started recording arrivals.
    */
   readonly arrivedAtMs: number
   /**
-   * True if any channel has ever decoded the message, or false if every channel that tried has
-   * failed.
+   * True if at least one channel has decoded the message. False if every channel that tried to
+   * decode it failed.
    */
   readonly isDecoded?: boolean | undefined
   /**
-   * Cached data that makes the message faster to decode next time (see `MemoSlot`). The archive
-   * deletes it along with the payload.
+   * Data that a codec has cached so that it can decode the message faster next time (see
+   * `MemoSlot`). The archive deletes this data along with the message's payload.
    */
   readonly memo?: Uint8Array | undefined
   /**
@@ -42,29 +42,40 @@ export interface Receipt extends ArchiveKey {
    * from false to true.
    */
   readonly isDecodedLate?: boolean | undefined
-  /** The consumers that failed to decode the message. They try again the next time they start. */
+  /**
+   * The names of the consumers (see {@link Channel.consume}) that failed to decode the message.
+   * Each of them tries again the next time it starts.
+   */
   readonly refusedBy?: readonly string[] | undefined
   /**
-   * True if the message has an `originalHash`, which means that its timestamp is not the one its
-   * author set.
+   * True if the message's timestamp is not the one that its author set, because a channel replaced
+   * an impossible timestamp with the arrival time. Such a message has an `originalHash`.
    */
   readonly isRedated?: boolean | undefined
-  /** When the message was removed. If the message is fetched again, it gets a second receipt. */
+  /**
+   * When the message was removed from the archive. If the message is fetched again, its arrival is
+   * recorded in a second receipt.
+   */
   readonly prunedAtMs?: number | undefined
   /**
    * If true, {@link Archive.has} still reports the message as present even though it was removed,
-   * so that comparisons with store nodes don't fetch it again. This is set for messages that fail
-   * to decode, and for messages whose time range is still being compared for a consumer.
+   * so that comparisons with store nodes don't fetch it again.
+   *
+   * This flag is set when a message is removed in either of these cases:
+   *
+   * - The message failed to decode.
+   * - The message lies in a time range that is still being compared with store nodes on behalf of a
+   *   consumer (see {@link Channel.consume}).
    */
   readonly isDropped?: boolean | undefined
   /**
-   * True if the user removed the message. Any copy that arrives later also gets a receipt with this
-   * flag, and is not stored.
+   * True if the user removed the message. If another copy of the message arrives later, it is not
+   * stored, and its arrival is recorded with this flag too.
    */
   readonly isRemoved?: boolean | undefined
   /**
-   * Set if a channel erased the payload because the author deleted the message. See
-   * {@link ArchivedMessage.erased}.
+   * The message's identity, kept here if a channel erased the payload because the author deleted
+   * the message. See {@link ArchivedMessage.erased}.
    */
   readonly erased?: Identity | undefined
   /** True if the message deletes another message, which may not have arrived yet. */
@@ -72,12 +83,16 @@ export interface Receipt extends ArchiveKey {
 }
 
 /**
- * Functions that update marks, indexed by mark key. Each function computes the new value from the
- * current value, and may run twice.
+ * Functions that update an archive's marks (small values saved under a key), indexed by key. Each
+ * function receives the mark's current value and returns the new one. A function may be called
+ * twice.
  */
 export type MarkUpdates = Readonly<Record<string, (mark: unknown) => unknown>>
 
-/** Selects which of a content topic's receipts to read. */
+/**
+ * Selects which of a content topic's receipts to read. A receipt is the archive's record of a
+ * message's arrival.
+ */
 export interface ReceiptQuery {
   readonly contentTopic: string
   /** Returns only receipts whose `seq` is greater than this. @default 0 */
@@ -87,8 +102,8 @@ export interface ReceiptQuery {
 }
 
 /**
- * Reports new receipts on a content topic. If the corresponding messages are already in memory,
- * they are included at the same indices.
+ * Reports new receipts (records of a message's arrival) on a content topic. If the messages are
+ * already in memory, they are included too, and `messages[i]` belongs to `receipts[i]`.
  */
 export type ArrivalEvent = [
   contentTopic: string,
@@ -99,21 +114,24 @@ export type ArrivalEvent = [
 /** The archive that channels use. It also keeps a {@link Receipt} for each message. */
 export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
   /**
-   * Returns receipts in order of arrival. If you omit the query, returns the receipts for all
-   * topics.
+   * Returns receipts (the records of each message's arrival) in order of arrival. If you omit the
+   * query, returns the receipts for all topics.
    */
   receipts(query?: ReceiptQuery): Promise<Receipt[]>
   /**
-   * Returns the receipts whose `id` or {@link Receipt.names} match any of these ids, in order of
-   * arrival.
+   * Returns the receipts (records of a message's arrival) whose `id` or {@link Receipt.names} match
+   * any of the given ids, in order of arrival.
    */
   findReceipts(contentTopic: string, ids: readonly string[]): Promise<Receipt[]>
   /** Returns the highest {@link Receipt.seq} ever assigned on a topic, or 0 if there is none. */
   lastSeq(contentTopic: string): Promise<number>
   /**
-   * Updates the given receipts, every coverage and the given marks in a single transaction. If the
-   * update adds `prunedAtMs` to a receipt, its message is removed. If it adds `erased`, the
-   * message's payload is removed.
+   * Updates the given receipts (records of a message's arrival) in a single transaction. In the
+   * same transaction, `updateCoverage` is applied to every {@link Coverage} record, and `marks`
+   * updates the values that are saved under its keys.
+   *
+   * If `update` adds `prunedAtMs` to a receipt, the corresponding message is removed. If it adds
+   * `erased`, the message's payload is removed.
    *
    * @param update - a function that receives the currently stored receipt and returns the new one.
    * It can return undefined to delete the receipt of a removed message.
@@ -124,11 +142,17 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
     updateCoverage?: (coverage: Coverage, name: string) => Coverage,
     marks?: MarkUpdates
   ): Promise<void>
-  /** How much storage space to reserve, because even removing a message requires a write. */
+  /**
+   * The amount of storage space to hold in reserve, in bytes. The reserve is needed when the
+   * storage is full, because even removing a message requires a write.
+   */
   readonly reserveBytes?: number
   /** Overwrites any traces of deleted data that remain in the database file. */
   scrub?(): Promise<void>
-  /** Returns all marks whose keys start with the given prefix. */
+  /**
+   * Returns all marks whose keys start with the given prefix. A mark is a small value that the
+   * archive saves under a key.
+   */
   getMarks(prefix: string): Promise<Map<string, unknown>>
   /**
    * Calls a listener when new messages arrive. Unlike {@link Archive.onAdd}, it passes a
@@ -145,8 +169,9 @@ export interface ChannelArchiveInit {
    */
   readonly identify: (message: StoredMessage) => string
   /**
-   * Called when the database is lost. If it was `cleared`, the archive keeps working but is empty.
-   * After any other kind of loss, every call rejects with the error.
+   * Called with an error and the kind of loss when the database is lost. If the loss is `cleared`,
+   * the archive keeps working but is empty. After any other kind of loss, every call to the archive
+   * rejects with that error.
    */
   readonly onLost?: DatabaseOptions['onLost']
 }

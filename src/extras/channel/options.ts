@@ -131,9 +131,10 @@ export interface ChannelOptions<T, Input = T> {
    * tag your own messages. Other people cannot use these tags to tell which messages come from the
    * same browser. Unsent messages are kept in a second database, `{name}/outbox`.
    *
-   * Web Locks are not available on pages served over plain HTTP. On such pages, connecting takes a
-   * second longer, and if a tab is blocked for several seconds, another tab may take over its
-   * consumer and handle the current message again.
+   * Tabs normally coordinate through Web Locks, which are not available on pages served over plain
+   * HTTP. On such pages, connecting takes a second longer. Also, if a tab is blocked for several
+   * seconds while running {@link Channel.consume}, another tab may take over and handle the current
+   * message again.
    */
   readonly storage?: string | ChannelStorage | undefined
   /**
@@ -191,11 +192,13 @@ export interface ChannelOptions<T, Input = T> {
   /**
    * Set this to `'all'` to load and keep the entire history. By default, only one page is loaded.
    *
-   * While the history loads, `messages` grows and `status.completeSince` moves back in time. If the
-   * history exceeds 100,000 messages (or `maxMessages`, if that is higher) or `maxListBytes`,
-   * `synced` rejects and `status.error` is a {@link LimitExceededError}. The storage keeps the
-   * history for 90 days after the channel was last open, subject to the size limit described under
-   * `maxBytes`.
+   * While the history loads, `messages` grows and `status.completeSince` moves back in time. The
+   * history is limited to 100,000 messages (or `maxMessages`, if that is higher) and to a size of
+   * `maxListBytes`. If it exceeds either limit, `synced` rejects and `status.error` is a
+   * {@link LimitExceededError}.
+   *
+   * The history stays in storage for 90 days after the channel was last open, subject to the size
+   * limit described under `maxBytes`.
    */
   readonly history?: 'all' | undefined
   /**
@@ -215,20 +218,20 @@ export interface ChannelOptions<T, Input = T> {
    */
   readonly maxListBytes?: number | undefined
   /**
-   * The maximum size of a single message, in bytes. Defaults to 149 KiB until `connect` has
-   * returned, and to the network's limit after that.
+   * The maximum size of a single message, in bytes. Defaults to 149 KiB until the `connect`
+   * callback has returned, and to the network's limit after that.
    *
    * To use messages larger than 149 KiB, both senders and readers must set this option, unless
-   * their light node has `network.maxMessageBytes` set. If `network.maxMessageBytes` is set, this
-   * option cannot raise it.
+   * their light node has `network.maxMessageBytes` set. This option cannot raise the limit above
+   * `network.maxMessageBytes`.
    */
   readonly maxMessageBytes?: number | undefined
   /**
    * The maximum total size of the messages to keep in the storage, in bytes, across all of its
    * channels. By default, there is no limit.
    *
-   * Consumers and channels with `history: 'all'` share an extra allowance of the same size, but no
-   * less than 64 MiB and no more than 1 GiB. Undecodable messages don't count towards that
+   * On top of this limit, consumers and channels with `history: 'all'` share an extra allowance of
+   * `maxBytes`, clamped to between 64 MiB and 1 GiB. Undecodable messages don't count towards that
    * allowance: they have a separate one of at most `maxBytes`.
    */
   readonly maxBytes?: number | undefined

@@ -24,9 +24,11 @@ export interface ChannelStatus {
    */
   readonly checkedUntil: Date | undefined
   /**
-   * The time ranges in which messages may be missing. Gaps are normally filled in the background.
-   * You need to call `loadOlder` to fill a gap that contains more messages than the channel can
-   * keep, or that lies between an old unsent message and the newest page.
+   * The time ranges in which messages may be missing. Gaps are normally filled in the background,
+   * but you need to call `loadOlder` in two cases:
+   *
+   * - The gap contains more messages than the channel can keep.
+   * - The gap lies between an old unsent message and the newest page.
    */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
   /**
@@ -187,8 +189,9 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Looks up a message by id, for example to show a quote. Searches `messages`, then the storage's
    * index, and never queries a service node.
    *
-   * To keep the result up to date, call `get` again whenever `messages` changes. `messages` changes
-   * with every related message, such as an edit, even if its target is not in the list.
+   * To keep the result up to date, call `get` again whenever `messages` changes. Every related
+   * message, such as an edit, triggers such a change, even if the message it refers to is not in
+   * `messages`.
    *
    * @returns the message, or undefined if this device doesn't have it or cannot decode it.
    * {@link Channel.loadOlder} may fetch a missing message.
@@ -197,20 +200,20 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /**
-   * Resends all of this channel's failed messages, oldest first, when called without an argument.
+   * When called without an argument, resends all of this channel's failed messages, oldest first.
    * This includes reactions and deletions that are not in `messages`. It skips cancelled messages,
    * and published messages that are only missing a store node's confirmation.
    */
   retry(...none: string[]): Promise<void> // With an empty list of parameters, apps' mocks and wrappers would not compile.
   /**
-   * Resends a message whose status is `unknown`, `failed`, or `published` with a `reason`.
-   * Recipients don't see a duplicate.
+   * Resends a message if its status is `unknown` or `failed`, or if it is `published` but has a
+   * `reason`. Recipients don't see a duplicate.
    */
   retry(id: string): Promise<void>
   /**
    * Stops sending a message, regardless of which tab is sending it. The message is only sent again
-   * if you call {@link Channel.retry}, which is not possible if the outcome is `cancelled`. Other
-   * messages are still sent, and {@link Channel.flush} no longer waits for this one.
+   * if you call {@link Channel.retry}, which is not possible if `cancel` resolved with `cancelled`.
+   * Other messages are still sent, and {@link Channel.flush} no longer waits for this one.
    *
    * If you have unsent messages that target this message (see the `about` option), what happens to
    * them depends on this message's progress:
@@ -233,10 +236,10 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Your unsent messages that target this message (see the `about` option) are handled as described
    * in {@link Channel.cancel}.
    *
-   * Because `remove` and `cancel` need to write to the storage, it reserves 256 KiB for them in
-   * case the disk fills up (32 KiB in SQLite, which also needs space for its log). Chromium is slow
-   * to reclaim the space of deleted records, so in that browser the reserve may only be enough for
-   * one message.
+   * Even `remove` and `cancel` need to write data, so the storage reserves 256 KiB for them in case
+   * the disk fills up (32 KiB in SQLite, which also needs space for its log). Chromium is slow to
+   * reclaim the space of deleted records, so in that browser the reserve may only be enough for one
+   * message.
    *
    * If the call rejects, the message may not have been deleted.
    *
@@ -250,17 +253,18 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    *
    * @throws a {@link NotStoredError} with the ids of the messages that were not stored in time.
    * Messages with the status `failed` or `unknown` also cause this error, until you retry or cancel
-   * them. So do messages that the storage had to drop, until a `flush` call has reported them with
-   * no other failures.
+   * them. So do messages that the storage had to drop. Those are reported again by each `flush`
+   * call, up to and including the first call that has no other failures to report.
    */
   flush(options?: WaitOptions): Promise<void>
   /**
    * Waits until the channel has fetched the newest messages that the store nodes currently have.
    * With `history: 'all'`, waits for the entire history.
    *
-   * Call this method after the user logs in, so that the channel reconnects right away. It retries
-   * a failed `connect` immediately. If the service nodes are rejecting the light node's peer id, it
-   * also lets each tab that shares the storage call `connect` again.
+   * Call this method after the user logs in, so that the channel reconnects right away. If the
+   * channel's `connect` callback has failed, it is retried immediately. If the service nodes are
+   * rejecting the light node's peer id, each tab that shares the storage is also allowed to call
+   * `connect` again.
    *
    * @throws a {@link TimeoutError} if `timeoutMs` elapses. Its `cause` is
    * {@link ChannelStatus.error}.
@@ -289,13 +293,14 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * end. A consumer pauses while its tab is frozen.
    *
    * When the consumer is catching up, it holds back newer messages while older ones are being
-   * fetched, and while there is no connection. It releases them if the store nodes respond but
-   * deliver nothing for 150 seconds. A message that reaches the service nodes late is also handled
-   * late. If the handler is slow, fetching pauses before the storage overflows.
+   * fetched, and while there is no connection. If the store nodes respond but deliver nothing for
+   * 150 seconds, it stops waiting and handles the newer messages. A message that reaches the
+   * service nodes late is also handled late. If the handler is slow, fetching pauses before the
+   * storage overflows.
    *
-   * When no other messages are waiting, each call retries the messages that previously failed to
-   * decode, so that a new version of your app can handle them. The storage keeps the newest 1,000
-   * such messages per topic, as long as they fit within `maxBytes`.
+   * When no other messages are waiting, each call to `consume` retries the messages that previously
+   * failed to decode, so that a new version of your app can handle them. The storage keeps the
+   * newest 1,000 such messages per topic, as long as they fit within `maxBytes`.
    *
    * @throws any error that the handler throws. The next call starts with the same message.
    * @throws a {@link LimitExceededError} if messages were evicted before they were handled. The

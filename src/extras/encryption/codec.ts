@@ -41,15 +41,15 @@ export interface ConversationKeys {
 }
 
 /**
- * The key for an inbox. Anyone can send signed or unsigned messages to the matching public key. An
- * inbox can receive messages but can't send them.
+ * The private key for an inbox, which can receive encrypted messages but can't send any. Anyone can
+ * send signed or unsigned messages to the matching public key.
  */
 export interface InboxKeys {
   /** The current user's private key. */
   readonly privateKey: Uint8Array
   /**
-   * Must be omitted. Passing a public key creates a conversation instead of an inbox, and an
-   * explicit `undefined` is rejected.
+   * Must be omitted: even an explicit `undefined` is rejected. If you pass a public key, the keys
+   * are treated as {@link ConversationKeys} instead of {@link InboxKeys}.
    */
   readonly publicKey?: never
 }
@@ -59,8 +59,9 @@ export interface InboxKeys {
  * decoded. Each message is bound to its topic and to the time it was written, so a replay can't be
  * mistaken for a new message.
  *
- * Messages that cannot be decrypted count as `undecodable`. In an inbox or a conversation, messages
- * that are meant for other key pairs don't set `status.error`.
+ * Messages that cannot be decrypted count as `undecodable`. With {@link InboxKeys} or
+ * {@link ConversationKeys}, messages that are meant for other key pairs don't set the channel's
+ * `status.error`.
  *
  * If you pass {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
  *

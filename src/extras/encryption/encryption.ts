@@ -46,8 +46,8 @@ export interface DecryptOptions {
   /** The private key of the recipient. */
   readonly privateKey?: Uint8Array | undefined
   /**
-   * The other person's public key. Pass it to also decrypt messages that you encrypted for this key
-   * and signed with `privateKey`.
+   * The public key of the other person in a conversation. Pass it to also decrypt your own
+   * messages: those that you encrypted for this key and signed with `privateKey`.
    */
   readonly publicKey?: Uint8Array | undefined
 }
@@ -118,8 +118,8 @@ export async function sealEnvelope(
 /**
  * Decrypts the payload of a message. This function does not detect replays.
  *
- * Decrypting a signed message takes one or two milliseconds. An unsigned message is about 20 times
- * faster.
+ * Decryption takes one or two milliseconds for a signed message, and is about 20 times faster for
+ * an unsigned one.
  *
  * @returns the payload, and the signer's public key if the message is signed
  * @throws a {@link DecryptionError} if the message is not encrypted, was encrypted with a different

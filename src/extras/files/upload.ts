@@ -31,14 +31,14 @@ export interface UploadOptions extends TransferOptions {
    */
   readonly pubsubTopic?: string | undefined
   /**
-   * Creates the rate limit proof for each part. A file of up to 150 kB needs one proof. A larger
-   * file needs 6.6 proofs per MB, plus one for the list of its parts. If the quota is exhausted,
-   * the upload waits for the next quota.
+   * Creates the rate limit proof for each part of the file. A file of up to 150 kB needs one proof.
+   * A larger file needs 6.6 proofs per MB, plus one for the list of its parts. If the quota of
+   * proofs is exhausted, the upload waits until the quota is renewed.
    */
   readonly proof?: RateLimitProver | undefined
   /**
-   * Returns the current time, in milliseconds since the Unix epoch. Store nodes drop parts whose
-   * timestamp is off by more than 20 seconds.
+   * Returns the current time, in milliseconds since the Unix epoch. Store nodes drop any part of
+   * the file whose timestamp is off by more than 20 seconds.
    *
    * @default Date.now
    */

@@ -13,8 +13,8 @@ export const FILTER_DEFAULTS = {
 export interface FilterComponents extends ClientComponents {
   readonly filterHost: FilterHost
   /**
-   * The peer ids of the connected service nodes. When the connection to a service node is lost, one
-   * of these nodes takes over immediately.
+   * The peer ids of the connected service nodes. If the filter client loses its connection to a
+   * service node, it immediately subscribes through one of these nodes instead.
    */
   readonly connectedPeers?: readonly string[] | undefined
   /**
@@ -85,9 +85,9 @@ export interface FilterState {
   /** The peer ids of the service nodes that are pushing at least one of the topics. */
   readonly peerIds: readonly string[]
   /**
-   * The content topics that no service node is currently pushing. If a topic's service nodes report
-   * that they only serve other shards, the topic is listed here until one of them pushes a message
-   * on it.
+   * The content topics that no service node is currently pushing. This includes any topic whose
+   * service nodes report that they don't serve its shard, until one of them actually pushes a
+   * message on that topic.
    */
   readonly missingTopics: readonly string[]
 }

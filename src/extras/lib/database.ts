@@ -33,13 +33,13 @@ export interface DatabaseOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * If true, the database must already exist when it is first opened. A missing database is not
-   * created, and every operation rejects with the reason `lost`.
+   * If true, the database must already exist when it is first opened. If it is missing, it is not
+   * created, and every operation rejects with a {@link StorageError} whose `reason` is `lost`.
    */
   readonly shouldExist?: boolean | undefined
   /**
-   * The kinds of data loss after which the database is recreated empty. After any other kind, every
-   * operation rejects.
+   * The kinds of data loss to recover from by recreating the database, empty. If the database is
+   * lost in a way that isn't listed here, every operation rejects.
    */
   readonly survives?: readonly Loss[] | undefined
   readonly onLost?: ((error: StorageError, loss: Loss) => void) | undefined

@@ -1,11 +1,11 @@
 import type { PreparedMessage, PushReason } from '../../light-push/result.ts'
 
 /**
- * The delivery state of an entry.
+ * The delivery state of an outbox entry.
  *
  * - `queued`: The message is waiting to be sent. No service node can have received it yet.
- * - `sending`: The message may have been sent. The outbox is checking, and will resend it if
- *   necessary.
+ * - `sending`: The message may have been sent. The outbox is checking whether it was, and will
+ *   resend it if necessary.
  * - `published`: A service node accepted the message. With `confirm: 'stored'`, the outbox then
  *   waits for a store node to confirm it.
  * - `stored`: A store node has the message. If many entries are waiting, they are looked up in
@@ -55,8 +55,8 @@ export type OutboxReason =
 export type OutboxConfirmation = 'published' | 'stored'
 
 /**
- * A message that may have been sent. Resending the same content with a different timestamp or
- * pubsub topic creates a second message.
+ * A message that may already have been sent. If you resend its content with a different timestamp
+ * or pubsub topic, it counts as a separate message.
  */
 export interface SentMessage extends PreparedMessage {
   /** The rate limit proof; empty if there is none. */
@@ -109,7 +109,10 @@ export interface OutboxEntry {
   readonly confirm: OutboxConfirmation
   /** Whether the message is resent with a new timestamp if it appears to be lost. */
   readonly restamp: boolean
-  /** If false, this entry doesn't wait for other entries, and they don't wait for it. */
+  /**
+   * Whether this entry is sent in order. If false, it doesn't wait for other entries to be sent,
+   * and they don't wait for it.
+   */
   readonly ordered?: boolean | undefined
   /** The {@link OutboxKey.name} of the entry's key, if it was enqueued with a key. */
   readonly key?: string | undefined
@@ -127,18 +130,18 @@ export interface OutboxEntry {
   readonly enqueuedAtMs: number
   /** True after {@link Outbox.retry} is called, until the message is resent. */
   readonly isRetried?: boolean | undefined
-  /** The number of push attempts in which the message may have been sent. */
+  /** The number of push attempts that may have sent the message. */
   readonly attempts: number
   /**
-   * Every message that may have been sent for this entry, oldest first. There can only be more than
-   * one if `restamp` is enabled or the entry was retried.
+   * Every copy of this entry's message that may have been sent, oldest first. There is at most one,
+   * unless `restamp` is enabled or the entry was retried.
    */
   readonly sent: readonly SentMessage[]
   /** Why the entry is waiting, or why it finished with a problem. */
   readonly reason?: OutboxReason | undefined
   /** The status code that the service node returned, if any. */
   readonly statusCode?: number | undefined
-  /** The service node's explanation, or an error message. */
+  /** More information about `reason`: either the service node's explanation or an error message. */
   readonly detail?: string | undefined
   /** When the outbox will next try to send the message, after an unsuccessful attempt. */
   readonly nextAttemptAtMs?: number | undefined

@@ -43,11 +43,14 @@ export interface OutboxComponents {
    */
   readonly store?: Pick<StoreClient, 'has'> | undefined
   /**
-   * An archive that receives each published message, exactly as it was sent, before the outbox
-   * deletes the message's content.
+   * An archive in which to save each published message, exactly as it was sent. The message is
+   * saved before the outbox deletes its own copy of the content.
    */
   readonly archive?: Pick<Archive, 'putMany'> | undefined
-  /** The light node. If provided, the outbox retries as soon as the light node becomes ready. */
+  /**
+   * The light node whose state the outbox watches. If provided, the outbox retries as soon as the
+   * light node becomes ready.
+   */
   readonly node?: Pick<LightNode, 'onStateChange'> | undefined
 }
 
@@ -75,8 +78,8 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   readonly confirm?: OutboxConfirmation | undefined
   /**
    * Whether to resend a message with a new timestamp if no service node accepted it, or if it is
-   * missing from a store node that should have it. The outbox resends it up to five times with
-   * backoff, and also when the clock is adjusted.
+   * missing from a store node that should have it. The outbox resends the message up to five times,
+   * with backoff. Adjusting the clock also triggers a resend.
    *
    * Recipients may see the message twice. To let them detect duplicates, put an id in `meta` or in
    * the payload.
@@ -98,19 +101,21 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    * The prover that creates a rate limit proof for each message. Its `prepare` method is allowed to
    * take up to ten minutes.
    *
-   * - If the prover throws, the entry waits with `needsProof` set and the error message in
-   *   `detail`.
-   * - If two proofs are late or rejected, the entry fails, unless the prover has a `prepare`
-   *   method. In that case, the entry waits with `needsProof` set. It is retried with a backoff
-   *   that grows from 15 s to ten minutes, and whenever the clock is adjusted.
+   * - If the prover throws, the message's outbox entry waits with `needsProof` set and the error
+   *   message in `detail`.
+   * - If two proofs for a message are rejected or take too long to create, the entry fails, unless
+   *   the prover has a `prepare` method. In that case, the entry waits with `needsProof` set. It is
+   *   retried with a backoff that grows from 15 s to ten minutes, and whenever the clock is
+   *   adjusted.
    */
   readonly proof?: RateLimitProver | undefined
   /**
    * The maximum number of entries that can be waiting to be published. Once the limit is reached,
    * {@link Outbox.enqueue} rejects with `ERR_LIMIT_EXCEEDED`.
    *
-   * The same limit applies separately to published entries that are waiting for an unresponsive
-   * store node. Any excess entries finish as `published`, with the reason `unconfirmed`.
+   * The same limit applies separately to published entries that are waiting for confirmation from
+   * an unresponsive store node. If there are too many of these, the excess entries finish as
+   * `published`, with the reason `unconfirmed`.
    *
    * @default 1000
    */
@@ -119,7 +124,8 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    * The maximum size of the messages that the outbox keeps, in bytes. Defaults to 16 MiB.
    *
    * This limit works like `maxEntries` and `maxFinished`, but counts bytes instead of entries. Like
-   * them, it applies separately to each kind of entry, so the total can be larger.
+   * them, it applies separately to each kind of entry (such as unsent, published or failed), so the
+   * total can be larger.
    *
    * @default 16777216
    */
@@ -146,8 +152,8 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    */
   readonly maxFinished?: number | undefined
   /**
-   * The maximum number of concurrent requests. By default, the outbox allows 4, plus another 64 for
-   * entries with `ordered: false`.
+   * The maximum number of concurrent requests. Defaults to 4, plus another 64 requests for entries
+   * with `ordered: false`.
    */
   readonly maxConcurrent?: number | undefined
   /**

@@ -28,8 +28,8 @@ export interface Outbox {
    */
   enqueue(message: OutboxMessage, options?: EnqueueOptions): Promise<OutboxEntry>
   /**
-   * Returns the entry with this id, or undefined if there is none. Entries may be evicted to make
-   * room for others.
+   * Returns the entry with this id, or undefined if there is none, for example because it was
+   * evicted to make room for other entries.
    */
   get(id: string): OutboxEntry | undefined
   /** Returns all entries in order. */
@@ -47,10 +47,12 @@ export interface Outbox {
    * stored. The entry keeps its id and content. The message gets a new timestamp, unless it turns
    * out that a store node already has it.
    *
-   * If the entry isn't finished yet, this skips the current retry delay. With `restamp`, it also
-   * skips the wait for store nodes to receive the message.
+   * If the entry isn't finished yet, this skips the current retry delay. If
+   * {@link OutboxOptions.restamp} is enabled for the entry, it also skips the wait for store nodes
+   * to receive the message.
    *
-   * As with `restamp`, recipients may see an `unknown` or `published` message twice.
+   * If you retry an `unknown` or `published` entry, recipients may see the message twice, just as
+   * they may with `restamp`.
    *
    * @throws an {@link InvalidArgumentError} if there is no such entry
    * @throws a {@link StorageError} if the storage fails
@@ -65,8 +67,8 @@ export interface Outbox {
   /** @deprecated Use {@link Outbox.retryNow} instead. */
   kick(): void
   /**
-   * Reloads all entries from the storage. Tabs notify each other of changes, so you only need this
-   * if another tab may have crashed.
+   * Reloads all of the outbox's entries from its storage. Browser tabs that share an outbox notify
+   * each other of changes, so you only need to call this if another tab may have crashed.
    *
    * @throws a {@link StorageError} if the storage can't be read
    * @throws a {@link ClosedError} if the outbox is closed

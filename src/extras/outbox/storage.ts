@@ -6,8 +6,9 @@ export interface OutboxKey {
   /** A hex-encoded hash of the key and its topic. */
   readonly name: string
   /**
-   * The key's expiry time. The key counts as expired once an entry is added whose `enqueuedAtMs` is
-   * later than this.
+   * The key's expiry time, in milliseconds since the Unix epoch. Expiry is checked against new
+   * entries rather than the clock: the key expires when an entry with a later `enqueuedAtMs` is
+   * added.
    */
   readonly untilMs: number
 }
@@ -26,8 +27,8 @@ export interface SavedKey extends OutboxKey {
  */
 export interface OutboxStorage {
   /**
-   * Identifies the underlying data. If several outboxes have the same scope, only one of them sends
-   * at a time.
+   * Identifies the data that this storage reads and writes. If several outboxes use storages with
+   * the same scope, only one of those outboxes sends at a time.
    */
   readonly scope: string
   /**
@@ -60,7 +61,10 @@ export interface OutboxStorage {
   entries(): Promise<OutboxEntry[]>
   /** Returns the entry with this id, if it exists. */
   entry(id: string): Promise<OutboxEntry | undefined>
-  /** Returns the content of an entry, if it has not been dropped. */
+  /**
+   * Returns the message that belongs to an entry, unless it has been deleted (see `dropContent` in
+   * {@link OutboxStorage.put}).
+   */
   message(id: string): Promise<OutboxMessage | undefined>
   /** Deletes entries and their content. */
   remove(ids: readonly string[]): Promise<void>

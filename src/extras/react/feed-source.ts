@@ -20,8 +20,8 @@ export interface UseFeedOptions<T> extends Omit<FeedOptions<T>, 'filter'> {
 }
 
 /**
- * The result of {@link useFeed}. Its functions do nothing until a light node is available, at which
- * point they are replaced with new ones.
+ * The result of {@link useFeed}. `loadOlder` and `loadNewer` do nothing until a light node is
+ * available. Once one is, the hook returns new functions in their place.
  */
 export interface UseFeedResult<T>
   extends TwoWayFeedState<T>,

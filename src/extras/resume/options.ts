@@ -28,8 +28,8 @@ export interface ResumeComponents {
    */
   readonly store?: Pick<StoreClient, 'queryPages' | 'queryHashes' | 'lookup'> | undefined
   /**
-   * The filter client that receives live messages. Store nodes are polled instead if this client is
-   * omitted, if the `contentTopics` option is omitted, or if the `privacy` option is set.
+   * The filter client that receives live messages. Store nodes are polled instead if you omit this
+   * client, omit the `contentTopics` option, or set the `privacy` option.
    */
   readonly filter?: Pick<FilterClient, 'subscribe'> | undefined
   /**
@@ -39,18 +39,18 @@ export interface ResumeComponents {
   readonly node?: ResumeNode | undefined
 }
 
-/** The part of a light node that resume uses. */
+/** The part of a light node that {@link createResume} uses. */
 export interface ResumeNode {
   readonly servicePeers: Pick<ServicePeers, 'candidates' | 'waitForConnection'> &
     Partial<Pick<ServicePeers, 'network'>>
   /**
-   * The ids of the connected peers. The resume status changes to `offline` as soon as this list is
-   * empty.
+   * The ids of the connected peers. As soon as this list is empty, the `status` in
+   * {@link Resume.state} changes to `offline`.
    */
   readonly connectedPeers?: readonly string[] | undefined
   /**
-   * Registers a listener for connection changes, so that resume can retry as soon as a service node
-   * connects.
+   * Registers a listener for connection changes. {@link createResume} uses it to retry as soon as a
+   * service node connects.
    */
   onConnectionChange?(
     listener: (change: { readonly connected: boolean; readonly peerId?: string }) => void
@@ -88,11 +88,11 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
   /** The pubsub topic (shard) to read from. By default, it is derived from each content topic. */
   readonly pubsubTopic?: string | undefined
   /**
-   * A name for the archive. Set it if several tabs share the archive, so that only one tab compares
-   * the archive with the store nodes.
+   * A name for the archive. Set it if several browser tabs share the archive, so that only one of
+   * them checks the store nodes for messages that the archive is missing.
    *
-   * Without a name, or if Web Locks are unavailable, every tab runs its own comparisons. This uses
-   * more bandwidth, but no messages are lost.
+   * Without a name, or if Web Locks are unavailable, every tab runs its own checks. This uses more
+   * bandwidth, but no messages are lost.
    */
   readonly name?: string | undefined
   /**
@@ -105,8 +105,9 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    * How late a message can reach a store node from another store node and still be found, in
    * milliseconds. Defaults to 65 minutes.
    *
-   * Once a time range is older than this, it is compared one more time with all the store nodes in
-   * use. This check runs on startup and every 30 minutes.
+   * Once a time range is older than this, the archive's messages in that range are compared one
+   * more time with those of all the store nodes in use. This check runs on startup and every 30
+   * minutes.
    *
    * @default 3900000
    */
@@ -125,8 +126,8 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    */
   readonly pollIntervalMs?: number | undefined
   /**
-   * The number of store nodes to use. If this is 3 or more, other store nodes are also queried when
-   * some of the chosen nodes fail.
+   * The number of store nodes to use. With a value of 3 or more, additional store nodes are queried
+   * as a fallback if some of the chosen ones fail.
    *
    * @default 3
    */
@@ -144,8 +145,8 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    */
   readonly clock?: (() => number) | undefined
   /**
-   * Called with each ephemeral message that a service node pushes, in every tab that is running
-   * `follow`. Ephemeral messages are never stored.
+   * Called with each ephemeral message that a service node pushes. It is called in every browser
+   * tab in which {@link Resume.follow} is running. Ephemeral messages are never stored.
    */
   readonly onEphemeral?: ((message: StoredMessage) => void) | undefined
   /** @internal */

@@ -35,8 +35,8 @@ export interface ReceiverState {
   /**
    * Past time ranges in which messages may be missing, in nanoseconds.
    *
-   * A gap is filled as soon as a store node responds. However, if the receiver has already
-   * delivered 10,000 newer messages by that time, the gap is permanent.
+   * A gap is filled as soon as a store node responds. However, if the receiver delivers 10,000
+   * newer messages before that happens, the gap becomes permanent.
    */
   readonly gaps: readonly TimeRange[]
 }

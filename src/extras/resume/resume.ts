@@ -42,11 +42,11 @@ export interface Resume extends DeprecatedResumeMethods {
   onEphemeral(listener: (message: StoredMessage) => void): () => void
   /**
    * Fetches all missed messages once, without waiting for new messages. The return value is
-   * deprecated, so use {@link Resume.state} instead.
+   * deprecated: read {@link Resume.state} instead.
    *
-   * Messages from one store node are stored immediately and then compared with the other store
-   * nodes. The call waits for this comparison, but gives up on an unresponsive store node after
-   * 10 s. By default, the call itself has no timeout.
+   * The call stores the messages from one store node immediately, and then compares them with those
+   * on the other store nodes. It waits for this comparison, but gives up on an unresponsive store
+   * node after 10 s. By default, the call itself has no timeout.
    *
    * @throws a {@link NoUsablePeerError} if no store node responds. Messages that were already
    * fetched stay in the archive.
@@ -68,7 +68,8 @@ export interface Resume extends DeprecatedResumeMethods {
    * Fetches at least `count` older messages, including messages that were pruned from the archive.
    * You can call this while `follow` is running.
    *
-   * It reads backward from the newest gap, or from the oldest message if there are no gaps.
+   * Fetching proceeds backward from the newest gap (a time range in which messages may be missing),
+   * or from the oldest message if there are no gaps.
    *
    * @returns false if there are no older messages
    * @throws the same errors as {@link Resume.run}
@@ -82,8 +83,9 @@ export interface Resume extends DeprecatedResumeMethods {
 }
 
 /**
- * Creates a {@link Resume}, which keeps an archive of the specified topics complete. It does
- * nothing until you call one of its methods, and you don't need to close it.
+ * Creates a {@link Resume}, which fetches missed messages on the specified topics so that an
+ * archive stays complete. It does nothing until you call one of its methods, and you don't need to
+ * close it.
  *
  * @throws an {@link InvalidArgumentError} if an option is invalid or a component is missing
  * @see WAKU-STORE-SYNC, Store Resume

@@ -6,8 +6,8 @@ import type { StoredMessage } from '../../base/message/message.ts'
 const STATE_REQUEST = 'ask'
 
 /**
- * Describes how complete the archive is. If another tab is running `follow`, the state comes from
- * that tab.
+ * Describes how complete the archive is. If another tab is running {@link Resume.follow}, the state
+ * comes from that tab.
  */
 export interface ResumeState {
   /**
@@ -19,8 +19,9 @@ export interface ResumeState {
    */
   readonly status: 'live' | 'polling' | 'offline'
   /**
-   * The time up to which the archive is complete, in nanoseconds. Except in `gaps`, the archive has
-   * every earlier message that a store node had when it was queried.
+   * The time up to which the archive is complete, in nanoseconds. The archive has every earlier
+   * message that a store node held when that node was queried, except in the time ranges listed in
+   * `gaps`.
    *
    * If no new messages arrive, this value stays at the time of the newest message.
    */
@@ -45,9 +46,7 @@ export interface ResumeState {
    * is available.
    */
   readonly gaps: readonly TimeRange[]
-  /**
-   * The error that explains why no service node is responding, or why messages cannot be stored.
-   */
+  /** The reason why no service node is responding, or why messages cannot be stored. */
   readonly error: Error | undefined
 }
 

@@ -44,10 +44,10 @@ export interface SqliteStorage extends ChannelStorage {
  * {@link StorageError} whose reason is `blocked`.
  *
  * Don't read or copy the file from the process that is using it, because the operating system then
- * releases SQLite's lock. On Linux, a second lock still keeps other bots out, but not other
- * containers, earlier releases of this library or tools such as `sqlite3`. If one of these gains
- * access to the file, the next write closes the channels with a {@link StorageError} whose reason
- * is `lost`.
+ * releases SQLite's lock. On Linux, this library holds a lock of its own, which still keeps out
+ * other processes that use `sqliteStorage`. That lock doesn't stop other containers, earlier
+ * releases of this library or tools such as `sqlite3`. If one of these gains access to the file,
+ * the next write closes the channels with a {@link StorageError} whose reason is `lost`.
  *
  * Deleted messages are overwritten in both the file and its write-ahead log. If the file was
  * created by an earlier release, the first deletion rewrites it, provided there is enough disk

@@ -19,13 +19,16 @@ import type { SyncSessionOptions } from './engine/sync-session.ts'
 
 /** Dependencies of {@link createSync}. */
 export interface SyncComponents {
-  /** A {@link LightNode}, or an object that wraps any other libp2p instance. */
+  /**
+   * The node to sync through: either a {@link LightNode}, or a {@link SyncNode} object whose
+   * `streamHost` is any libp2p instance.
+   */
   readonly node: SyncNode
   /** The archive to keep in sync. Received messages are stored there. */
   readonly archive: SyncArchive
   /**
-   * The store client that fetches the messages that a peer does not transfer. If omitted, those
-   * messages remain missing.
+   * The store client for fetching any missing messages that a peer does not transfer itself. If
+   * omitted, those messages remain missing.
    */
   readonly store?: Pick<StoreClient, 'lookup'> | undefined
 }
@@ -98,8 +101,8 @@ export interface SyncOptions {
   /** The content topics to sync. Defaults to all content topics. */
   readonly contentTopics?: readonly string[] | undefined
   /**
-   * Whether to also accept sessions that peers initiate. This makes other nodes choose this node as
-   * a sync partner, so leave it off in a web page.
+   * Whether to also accept sync sessions that peers initiate. If you turn this on, other nodes will
+   * choose this node as a sync partner, so leave it off in a web page.
    *
    * @default false
    */
@@ -144,14 +147,14 @@ export interface SyncOptions {
    */
   readonly replyTimeoutMs?: number | undefined
   /**
-   * How long to wait for the peer to transfer the next message before falling back to store nodes.
-   * Defaults to an idle timeout of 3 s, which restarts whenever the transfer makes progress. A
-   * value that you set is a hard limit for each message.
+   * How long to wait for the peer to transfer the next message before falling back to store nodes,
+   * in milliseconds. Defaults to an idle timeout of 3 s, which restarts whenever the transfer makes
+   * progress. If you set a value, it is a hard limit on the wait for each message.
    */
   readonly transferIdleMs?: number | undefined
   /**
-   * The grace period after a session ends, during which messages that it identified as missing are
-   * still accepted.
+   * How long after a session ends to keep accepting the messages that the session found to be
+   * missing, in milliseconds.
    *
    * @default 60000
    */
@@ -162,17 +165,23 @@ export interface SyncOptions {
    * @default 3600000
    */
   readonly maxBackoffMs?: number | undefined
-  /** The maximum number of messages in the index. @default 1000000 */
+  /**
+   * The maximum number of messages in the in-memory index that sync uses to compare the archive
+   * with peers. When the index is full, its oldest entries are dropped.
+   *
+   * @default 1000000
+   */
   readonly maxEntries?: number | undefined
   /**
-   * The maximum number of messages that a session accepts. A session also stops comparing once it
-   * has found this many differences.
+   * The maximum number of messages to accept from a peer in one sync session. A session also stops
+   * comparing messages once it has found this many differences.
    *
    * @default 100000
    */
   readonly maxMessages?: number | undefined
   /**
-   * The maximum total size of the messages that a session accepts. Defaults to 256 MiB.
+   * The maximum total size of the messages to accept from a peer in one sync session, in bytes.
+   * Defaults to 256 MiB.
    *
    * @default 268435456
    */

@@ -10,8 +10,8 @@ export interface SyncResult {
   readonly role: SyncRole
   readonly window: SyncWindow
   /**
-   * The start of the time range that the peer was observed to compare, in nanoseconds. Present only
-   * if the peer does not go back as far as the start of `window`.
+   * How far back the peer was found to compare messages, as a timestamp in nanoseconds. Present
+   * only if this is later than the start of `window`.
    */
   readonly comparedSince?: bigint
   /**
@@ -21,15 +21,22 @@ export interface SyncResult {
    * - `reconciled`: all differences were found, and the missing messages were transferred.
    * - `partial`: some messages were not transferred (see `missing` and `unsent`), or the session
    *   ended before all differences were found. In both cases, the next session continues the work.
-   *   The outcome is also `partial` if the peer does not go back far enough (see `comparedSince`).
+   *   The outcome is also `partial` if the peer did not compare the oldest part of the time range
+   *   (see `comparedSince`).
    * - `mismatch`: the peers have no topic in common, so nothing was compared.
    */
   readonly outcome: 'in-sync' | 'reconciled' | 'partial' | 'mismatch'
-  /** The number of payloads received from the peer. */
+  /**
+   * The number of rounds in the comparison. Each payload received from the peer counts as one
+   * round.
+   */
   readonly rounds: number
   /** The number of bytes sent while comparing the archives, excluding transferred messages. */
   readonly sentBytes: number
-  /** The number of bytes received while comparing the archives, excluding transferred messages. */
+  /**
+   * The number of bytes received while comparing the local archive with the peer's, excluding
+   * transferred messages.
+   */
   readonly receivedBytes: number
   /**
    * The number of new messages added to the local archive, whether they were transferred by the
@@ -68,7 +75,7 @@ export type SyncProgress =
   | ProgressEvent<'sync:end', SyncResult>
   | ProgressEvent<'sync:failed', { readonly peerId?: string; readonly error: unknown }>
 
-/** Why a received message was dropped. */
+/** The reason why a sync session dropped a message that it received. */
 export type SyncRejection =
   /** The message is malformed, is ephemeral, or has no content topic. */
   | 'invalid'

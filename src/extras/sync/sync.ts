@@ -55,7 +55,10 @@ export interface SyncNowOptions extends CallOptions<SyncProgress> {
 
 /** Keeps an archive in sync with the archives of peers. */
 export interface Sync {
-  /** The number of messages in the index, which covers at least the configured range. */
+  /**
+   * The number of messages in the in-memory index that sync uses to compare the archive with peers.
+   * The index covers at least the configured time range, unless it reaches `maxEntries`.
+   */
   readonly indexSize: number
   /**
    * Runs a sync session immediately. If a peer sends too much data, takes too long or violates the

@@ -9,8 +9,9 @@ import { createMiniHost } from './mini-host.ts'
  * The promise resolves without waiting for a connection. You can use the clients right away,
  * because their calls wait for one. {@link LightNode.state} shows the connection status.
  *
- * `streamHost` only has the members in its type. There is no debug log, and `newStream` emits no
- * progress events. As with libp2p, the peer id in an address is verified.
+ * The node's `streamHost` is not a full libp2p instance: it only has the members that its type
+ * declares. There is no debug log, and `newStream` emits no progress events. As with libp2p, the
+ * peer id in an address is verified.
  *
  * @throws an {@link InvalidArgumentError} if the options are invalid or conflict with each other
  *

@@ -15,8 +15,8 @@ export interface FeedOptions<T> extends Pick<FollowOptions, 'filter' | 'strategy
    */
   readonly pageSize?: number | undefined
   /**
-   * Opens the feed at a cursor, a date or a message instead of at the newest page. The feed goes
-   * live once `loadNewer` has reached the end.
+   * Opens the feed at a cursor, a date or a message instead of at the newest page. Once `loadNewer`
+   * has reached the newest message, the feed starts adding new messages as they arrive.
    */
   readonly around?: DecodedTarget | null | undefined
   /**
@@ -47,8 +47,8 @@ export interface FeedState<T> {
   /** True while {@link Feed.loadNewer} is waiting for its page. */
   readonly isLoadingNewer?: boolean
   /**
-   * The current read error, or the decoding error if the list is empty because its messages were
-   * skipped.
+   * The error that is currently preventing the feed from reading messages, if any. Otherwise, if
+   * `messages` is empty because messages failed to decode, this is the decoding error.
    */
   readonly error: (Error & { readonly code?: string }) | undefined
 }
@@ -62,8 +62,8 @@ export interface Feed<T> {
   /**
    * Loads one page of older messages if `hasOlder` is true. Concurrent calls share the same page.
    *
-   * The promise waits out an outage and never rejects. If the feed fails or has no subscribers, it
-   * resolves without loading the page.
+   * The promise never rejects, and stays pending during an outage. If the feed fails or has no
+   * subscribers, the promise resolves without the page being loaded.
    */
   readonly loadOlder: () => Promise<void>
   /** Like {@link Feed.loadOlder}, but adds a page of newer messages if `hasNewer` is true. */
@@ -87,7 +87,10 @@ export interface TwoWayFeed<T> extends Feed<T> {
 
 // `createFeed` has one signature, because a generic wrapper around an overloaded function loses the type of the data.
 
-/** Infers the type of an argument without constraining it, so that a misspelt option is still an error. */
+/**
+ * A helper type that makes TypeScript infer `Given` from an argument. It resolves to `unknown`, so
+ * it doesn't affect how the argument is checked, and a misspelt option is still an error.
+ */
 export type Infer<Given> = [Given] extends [unknown] ? unknown : Given
 
 /**

@@ -35,8 +35,9 @@ export interface FollowFilter {
     readonly state: {
       readonly missingTopics: readonly string[]
       /**
-       * The peer ids of the service nodes that deliver this subscription. `follow` asks them for
-       * any messages that its current store node is missing.
+       * The peer ids of the service nodes that deliver this subscription.
+       * {@link StoreClient.follow} asks these nodes for any messages that are missing from the
+       * store node it is reading from.
        */
       readonly peerIds?: readonly string[] | undefined
     }

@@ -14,14 +14,14 @@ export type RejectionReason =
   | 'duplicate'
 
 /**
- * An entry in a page that the client rejected instead of returning it. The query continues with the
- * next entry.
+ * An entry that a store node sent in a page, but that the client rejected instead of returning it.
+ * The query continues with the next entry.
  */
 export interface RejectedEntry {
   readonly reason: RejectionReason
   /** The hash that the store node sent, if any. */
   readonly messageHash?: Uint8Array<ArrayBuffer>
-  /** An explanation for developers. */
+  /** An explanation of why the entry was rejected, intended for developers. */
   readonly detail: string
 }
 
@@ -46,11 +46,11 @@ export interface MessagePage {
    */
   readonly isUnverifiable?: true
   /**
-   * The peer id of the store node that sent the page. If its shards were read from several nodes,
-   * this is one of them.
+   * The peer id of the store node that sent the page. If the page combines shards that were read
+   * from several nodes, this identifies one of those nodes.
    */
   readonly peerId: string
-  /** The protocol id that was used. */
+  /** The id of the store protocol that was used to fetch this page. */
   readonly protocol: string
 }
 

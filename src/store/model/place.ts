@@ -12,7 +12,10 @@ import { isPosition } from './position.ts'
 /** A point in history to read a page from: another page's cursor, a time or a message. */
 export type PageTarget = string | TimeInput | SortKey
 
-/** A {@link PageTarget}, or a message that was read with a codec. */
+/**
+ * A point in history to read a page from: either a {@link PageTarget} or a message that was decoded
+ * with a codec.
+ */
 export type DecodedTarget = PageTarget | Pick<DecodedMessage, 'anchor'>
 
 /**

@@ -45,6 +45,9 @@ export interface RawEntry {
  * - `unverifiable`: the node sent no more messages, but some may be missing. Either the response
  *   would look the same if the node had failed, or it came from a spare node and the first listed
  *   node hasn't confirmed it.
+ *
+ * The first listed node is the first service node that you configured that has a store for the
+ * shard. Any other node is a spare node, and may have a shorter history.
  */
 export type Completeness = 'more' | 'complete' | 'unverifiable'
 
@@ -77,7 +80,8 @@ export interface StoreProtocol {
    */
   readonly filtersByTime: boolean
   /**
-   * Whether the order of messages depends only on their content, which lets the client verify it.
+   * Whether this protocol version sorts messages using only data in the messages themselves, so
+   * that the client can verify their order.
    */
   readonly strictOrder: boolean
   /** Encodes a request for one page. */

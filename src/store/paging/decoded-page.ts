@@ -27,8 +27,9 @@ export interface DecodedPage<T = unknown>
   extends Skipped,
     Pick<HistoryPage, 'completeness' | 'mayHaveExpired'> {
   /**
-   * The decoded messages, oldest first. There are fewer than `size` if history ends, or if 1,000
-   * messages or 5 MB had to be skipped because they failed to decode.
+   * The decoded messages, oldest first. The page has fewer than `size` messages if it reaches the
+   * end of history, or if the client gives up after skipping 1,000 messages (or 5 MB of messages)
+   * that failed to decode.
    */
   readonly messages: readonly DecodedMessage<T>[]
   /**
@@ -39,16 +40,20 @@ export interface DecodedPage<T = unknown>
   /** The cursor for the next page: pass it as `after`. Absent when there are no newer messages. */
   readonly newer?: string | undefined
   /**
-   * The cursor just before the page's first message, counting skipped messages. If `older` is
-   * absent, it points to the beginning of the criteria instead, so that `follow` also delivers a
-   * late message that sorts before all others.
+   * The cursor just before the page's first message, even if that message was skipped. If there are
+   * no older messages (`older` is absent), the cursor points to the very start of the queried
+   * history instead. This lets `follow` deliver a message that arrives late and sorts before all
+   * the others.
    */
   readonly start: string
-  /** The cursor just after the page's last message, counting skipped messages. */
+  /**
+   * The cursor just after the page's last message, even if that message was skipped because it
+   * failed to decode.
+   */
   readonly end: string
   /**
-   * The entries that the client rejected. Like {@link HistoryPage.rejected}, but with the hashes as
-   * hex strings.
+   * The entries that the client rejected because they were malformed, were altered, or didn't match
+   * the criteria. Like {@link HistoryPage.rejected}, but with the hashes as hex strings.
    */
   readonly rejected: readonly (Omit<RejectedEntry, 'messageHash'> & {
     readonly messageHash?: string | undefined

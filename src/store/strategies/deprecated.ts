@@ -4,7 +4,7 @@ import { type SourcesOptions, sources } from './sources.ts'
 export type MergeOptions = SourcesOptions
 
 /**
- * @deprecated Use {@link sources} instead. This is now an alias for it, which returns the same
- * messages but downloads them from each of the nodes that it reads.
+ * @deprecated Use {@link sources} instead. `fillGaps` is now an alias for `sources`: it returns the
+ * same messages as before, but downloads them from each node that it queries.
  */
 export const fillGaps: typeof sources = sources

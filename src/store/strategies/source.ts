@@ -13,13 +13,16 @@ export interface SourceState {
    * it failed, so later pages don't include its messages.
    */
   readonly state: 'reading' | 'complete' | 'dropped'
-  /** The number of delivered messages that this node was missing. */
+  /** The number of messages that the query has delivered so far but that this node didn't have. */
   readonly lackedCount: number
-  /** The time from which this node was queried. Undefined if it was queried for the whole range. */
+  /**
+   * The start of the time range that was requested from this store node. Undefined if the node was
+   * asked for the query's whole range.
+   */
   readonly since?: bigint
   /**
-   * The error that caused the node to be dropped, and the timestamp of the last message delivered
-   * before that.
+   * Why and when the node was dropped. `error` is the cause, and `after` is the timestamp of the
+   * last message that the query had delivered by then.
    */
   readonly failure?: { readonly error: Error; readonly after?: bigint }
 }

@@ -19,8 +19,8 @@ import { MAX_ENTRIES, type StoreProtocol } from '../model/protocol-version.ts'
 /**
  * Version 2.0.0-beta2 of the store protocol. Nodes only filter by content topic, so
  * {@link StoreClient} does the time filtering itself. This version has no error codes: an empty
- * page can mean either the end of history or a failure. Nodes sort messages by arrival time, which
- * they don't send to the client.
+ * page can mean either the end of history or a failure. Nodes sort messages by arrival time, but
+ * don't include that time in their responses.
  *
  * @see 13/WAKU2-STORE, version of November 2020
  *

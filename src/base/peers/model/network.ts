@@ -33,15 +33,18 @@ export interface NodeSource {
 
 /** A node that a {@link NodeSource} has found. */
 export interface FoundNode {
-  /** The node's peer id, or the name of its record if the record is unreadable. */
+  /**
+   * The node's peer id. If the node's discovery record is unreadable, this is the name of that
+   * record instead.
+   */
   readonly peerId: string
   /** The node's multiaddrs, each ending with its peer id. */
   readonly multiaddrs: readonly string[]
   /** The node's cluster, if the source knows it. */
   readonly clusterId?: number | undefined
-  /** The shards that the node serves, if the source knows them. */
+  /** The shards that the node serves, if the {@link NodeSource} that found it knows them. */
   readonly shards?: readonly number[] | undefined
-  /** The services that the node offers, if the source knows them. */
+  /** The services that the node offers, if the {@link NodeSource} that found it knows them. */
   readonly services?: readonly Service[] | undefined
   /** The reason why the node must not be used, such as a forged record. */
   readonly error?: Error | undefined

@@ -3,7 +3,8 @@ import type { ErrorCode } from '../../../errors.ts'
 /**
  * The outcome of a dial, a connection or a request.
  *
- * - `ok`: it succeeded. For a connection, this means that the light node no longer needed it.
+ * - `ok`: it succeeded. A connection counts as `ok` if it ended because the light node no longer
+ *   needed it.
  * - `refused`: the service node responded with an error.
  * - `failed`: there was no valid response, or the connection broke.
  * - `overtaken`: it was abandoned because a node that was contacted later responded first.
@@ -19,7 +20,10 @@ export interface NodeResult {
   readonly outcome: NodeOutcome
   /** The status code of the service node's response, if the protocol has status codes. */
   readonly statusCode?: number
-  /** The library's error code. */
+  /**
+   * The `code` of the waku-light error that describes the failure or refusal, such as
+   * `ERR_REMOTE_STATUS`.
+   */
   readonly errorCode?: ErrorCode
   /**
    * A human-readable cause, whose wording may change between versions. It never includes the
@@ -37,7 +41,10 @@ export interface BaseNodeEvent extends NodeResult {
    * with `…`, because it may contain a secret.
    */
   readonly address: string
-  /** The start of the period that `durationMs` measures, in milliseconds since the Unix epoch. */
+  /**
+   * When the dial, connection or request started, in milliseconds since the Unix epoch.
+   * `durationMs` is measured from this time.
+   */
   readonly startedAtMs: number
   /** The duration of the dial, connection or request, in milliseconds. */
   readonly durationMs: number
@@ -67,8 +74,9 @@ export interface NodeRequestEvent extends BaseNodeEvent {
    */
   readonly queuedMs: number
   /**
-   * The size of the request, excluding framing and encryption. For sync, `sentBytes` and
-   * `receivedBytes` only count the comparison, not the transferred messages.
+   * The size of the request, excluding framing and encryption. For a sync session, `sentBytes` and
+   * `receivedBytes` count only the traffic for working out which messages each side is missing, not
+   * the messages that are then transferred.
    */
   readonly sentBytes: number
   /** The number of response bytes that were received. */

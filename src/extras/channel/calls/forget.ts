@@ -24,8 +24,8 @@ interface Target {
 
 /**
  * Deletes all of a content topic's data from a storage: its messages (including unsent ones), its
- * consumers, and the record of which messages were read or removed. Service nodes and other readers
- * keep their copies.
+ * consumers (see {@link Channel.consume}), and the record of which messages were read or removed.
+ * Service nodes and other users keep their copies.
  *
  * The topic's channels close in all tabs, and their `status.error` is set to a
  * {@link StorageError}. Opening the topic again counts as a first visit. You can call this function

@@ -19,7 +19,10 @@ export interface StoredTopic {
    * waiting for you to call `retry`.
    */
   readonly unsent: number
-  /** The names of the topic's consumers, whether or not they are running. */
+  /**
+   * The names of the topic's consumers, whether or not they are running. A consumer is a named
+   * reader that remembers its position (see {@link Channel.consume}).
+   */
   readonly consumers: readonly string[]
 }
 

@@ -14,15 +14,20 @@ import type { Change, Parts, Rules } from './parts.ts'
 import { Reviewer } from './reviewer.ts'
 
 /**
- * Options for {@link deleteForEveryone}. The callbacks are only called for related messages,
- * meaning those for which the channel's `about` option returns a target id.
+ * Options for {@link deleteForEveryone}. `isDeletion` and `isEdit` are only called for messages
+ * that refer to another message, that is, those for which the channel's `about` option returns an
+ * id.
  */
 export interface DeletionOptions<T> {
-  /** Returns whether `data` represents a deletion of the target message. */
+  /**
+   * Returns whether `data` represents a deletion of its target, which is the message identified by
+   * the channel's `about` option.
+   */
   readonly isDeletion: (data: T) => boolean
   /**
-   * Returns whether `data` represents an edit of the target message. Deleting a message also erases
-   * its edits. By default, no message is treated as an edit.
+   * Returns whether `data` represents an edit of its target, which is the message identified by the
+   * channel's `about` option. Deleting a message also erases its edits. By default, no message is
+   * treated as an edit.
    */
   readonly isEdit?: ((data: T) => boolean) | undefined
   /** The value that replaces the `data` of a deleted message. */

@@ -28,7 +28,10 @@ const RETRY_MS = 2_000
  * `sqliteStorage`.
  */
 export interface ChannelStorage {
-  /** Identifies the storage. Channels whose storages have the same name share a single storage. */
+  /**
+   * The name that identifies the storage. Storages with the same name are treated as one, so the
+   * channels that use them share their data.
+   */
   readonly name: string
   /** Opens the storage. Called by `openChannel`. */
   open(

@@ -25,14 +25,15 @@ export interface ChannelMessage<T> {
   readonly data: T
   /**
    * When the message was sent, according to its author's clock. For an encrypted message, this is
-   * when it was written. If the author's clock is wrong, the arrival time is used instead.
+   * when the author wrote it, even if it was published later. If the author's clock is wrong, the
+   * arrival time is used instead.
    */
   readonly sentAt: Date
   /** True if the message was written in this browser, or signed by the channel's `ownSigner`. */
   readonly isOwn: boolean
   /**
-   * True if the message was inserted above messages that the user may already have read. Never set
-   * for your own messages.
+   * True if the message arrived late and was inserted before messages that the user may already
+   * have read. Never set for your own messages.
    */
   readonly isLate?: boolean | undefined
   /**
@@ -52,8 +53,8 @@ export interface ChannelMessage<T> {
    * - `unknown` or `failed`: why the message has this status.
    * - `published`: why no store node has stored the message, for example because the upload was too
    *   slow.
-   * - `stored`: the service node was not connected to other nodes, so their users may not receive
-   *   the message.
+   * - `stored`: the service node was not connected to other nodes, so users of other nodes may not
+   *   receive the message.
    * - `sending`: what is delaying the message, such as a service node's response, a missing
    *   connection or proof, or an earlier message.
    */

@@ -25,7 +25,7 @@ export type ResumeInit = ResumeOptions
  * first release of this library.
  *
  * @deprecated Use {@link ResumeComponents} instead. Implement `getCoverage` in your archive, so
- * that resume can detect when messages have been pruned.
+ * that {@link Resume} can detect when messages have been pruned.
  */
 export interface DeprecatedResumeComponents extends Omit<ResumeComponents, 'archive' | 'store'> {
   readonly archive: ResumeArchive

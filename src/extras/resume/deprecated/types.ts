@@ -14,7 +14,7 @@ import type { Locks } from '../../lib/locks.ts'
 /** @deprecated Use `TimeRange` from `waku-light/archive` instead. */
 export type HistoryGap = TimeRange
 
-/** @deprecated No longer needed, because resume uses the platform's Web Locks API. */
+/** @deprecated No longer needed, because {@link Resume} uses the platform's Web Locks API. */
 export type ResumeLocks = Locks
 
 /**
@@ -37,7 +37,7 @@ export interface ResumeStore {
   ): AsyncIterable<StoredMessage>
   /** Fetches messages by hash. */
   lookup(hashes: readonly Uint8Array[], options: LookupOptions): AsyncIterable<StoredMessage>
-  /** Lists the hashes of messages. */
+  /** Yields the hashes of the messages that match the criteria. */
   queryHashes?(
     criteria: StoreCriteria,
     options: WalkOptions
@@ -65,16 +65,16 @@ export interface ResumeDone extends ResumeCounts {
   readonly gap?: TimeRange
   readonly completeness: 'complete' | 'unverifiable'
   /**
-   * Whether the clock appears to have been set back: the archive is recorded as complete up to a
-   * time that is still in the future.
+   * Whether the clock appears to have been set back. This is true if the archive's records say that
+   * it is complete up to a time later than the current time.
    */
   readonly clockSetBack: boolean
   readonly sources?: SourcesPage['sources']
 }
 
 /**
- * @deprecated `run` now rejects on failure. Only `fillGap` and the `resume:ended` event still
- * report this result.
+ * @deprecated {@link Resume.run} now rejects on failure. Only `fillGap` and the `resume:ended`
+ * event still report this result.
  */
 export interface ResumeFailed extends ResumeCounts {
   readonly status: 'failed'
@@ -115,7 +115,9 @@ export interface ResumeFollowOptions {
   readonly tail?: boolean | undefined
   /** @deprecated Use the `pollIntervalMs` option of `createResume` instead. */
   readonly intervalMs?: number | undefined
-  /** @deprecated No longer needed, because resume checks for late messages every 30 minutes. */
+  /**
+   * @deprecated No longer needed, because {@link Resume} checks for late messages every 30 minutes.
+   */
   readonly recheckIntervalMs?: number | undefined
 }
 
@@ -124,8 +126,8 @@ export interface DeprecatedResumeOptions {
   /** @deprecated Use `lateArrivalMs` instead. */
   readonly healingMs?: number | undefined
   /**
-   * @deprecated Successive comparisons with the store overlap by one minute, so a smaller value has
-   * no effect.
+   * @deprecated Successive comparisons of the archive with the store nodes already overlap by one
+   * minute, so a value below one minute has no effect.
    */
   readonly overlapMs?: number | undefined
   /** @deprecated Use `maxNodes` instead. */
@@ -141,7 +143,9 @@ export interface DeprecatedResumeOptions {
   readonly random?: (() => number) | undefined
   /** @deprecated Use fake timers in your tests instead. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
-  /** @deprecated No longer needed, because resume uses the platform's Web Locks API. */
+  /**
+   * @deprecated No longer needed, because {@link createResume} uses the platform's Web Locks API.
+   */
   readonly locks?: Locks | undefined
 }
 

@@ -12,13 +12,13 @@ import type { SyncBounds, SyncIndex } from './sync-index.ts'
 /** Options that control how a sync session replies to the peer. */
 export interface SyncReplyOptions {
   /**
-   * The threshold for listing items. If a range differs from the peer's and has at most this many
-   * items, the reply lists them instead of splitting the range.
+   * The threshold for listing messages individually. If a time range differs from the peer's and
+   * contains at most this many messages, the reply lists them instead of splitting the range.
    */
   readonly maxListedItems: number
   /**
-   * The maximum number of parts to split a range into when it differs from the peer's. Each part
-   * gets its own fingerprint.
+   * The maximum number of parts to split a range into when its local fingerprint differs from the
+   * peer's. Each part gets its own fingerprint.
    */
   readonly maxParts: number
   /**
@@ -26,13 +26,17 @@ export interface SyncReplyOptions {
    * single fingerprint and reconciled in the next round.
    */
   readonly maxReplyBytes: number
-  /** The maximum number of differences that a single payload may contain. */
+  /**
+   * The maximum number of differences (messages that only one side has) that a single sync payload
+   * may contain.
+   */
   readonly maxDifferences: number
   /** Whether to tell the peer which messages it is missing, so that it can fetch them. */
   readonly tellAll: boolean
   /**
-   * Whether to tell the peer which messages it is missing even if it has marked its item list as
-   * reconciled. Since v0.40, logos-delivery accepts only messages that were announced to it.
+   * Whether to tell the peer which messages it is missing even if it sent its item set with the
+   * `reconciled` flag, which means that it expects no item set in return. Since v0.40,
+   * logos-delivery accepts only messages that were announced to it.
    */
   readonly tellAgain: boolean
 }

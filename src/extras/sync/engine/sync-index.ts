@@ -38,7 +38,7 @@ export interface SyncBounds {
   readonly upperHash?: Uint8Array | undefined
 }
 
-/** The message count and fingerprint of a range. */
+/** Summarises the messages in a sync range by their count and fingerprint. */
 export interface SyncSummary {
   readonly count: number
   /** The XOR of all message hashes in the range (32 bytes). */

@@ -19,8 +19,8 @@ export interface SyncWindow {
 }
 
 /**
- * The payload layout of a sync session. This library can respond in all three layouts, but each
- * release of logos-delivery supports only one:
+ * The wire format of a sync session's payloads. This library can respond in all three layouts, but
+ * each release of logos-delivery supports only one:
  *
  * - `shards`: before v0.37.
  * - `topics`: v0.37 to v0.39.
@@ -31,8 +31,9 @@ export type SyncLayout = SyncPayload['scope']['layout']
 /** Options and limits for a sync session. */
 export interface SyncSessionOptions extends SyncReplyOptions, SyncPayloadLimits {
   /**
-   * The number of fingerprints in the first payload. A higher number saves a round trip, but wastes
-   * bandwidth if there are no differences.
+   * The number of parts to split the time range into when starting a session. The first payload
+   * contains a fingerprint of each part. A higher number saves a round trip, but wastes bandwidth
+   * if both sides have the same messages.
    */
   readonly firstParts: number
   /** The maximum number of payloads that the peer may send. */
@@ -56,19 +57,20 @@ export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
 }
 
 /**
- * Session options tuned for the reference node (logos-delivery).
+ * Session options tuned for syncing with the reference node (logos-delivery).
  *
- * The reference node lists up to 100 items in cases where this library would split a range further,
- * so splitting ranges into more, smaller parts saves bandwidth. It also never fetches messages
- * itself, so there is no point in telling it which messages it is missing.
+ * Where this library would split a range further, the reference node lists the range's items
+ * instead (up to 100 of them), so sending it more, smaller ranges saves bandwidth. The reference
+ * node also never fetches messages itself, so there is no point in telling it which messages it is
+ * missing.
  */
 export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
 
 /** Options for creating a {@link SyncSession}. */
 export interface SyncSessionInit {
   /**
-   * The index of local messages. If messages are added or pruned between payloads, the session may
-   * not notice them.
+   * The index of local messages. If messages are added or pruned while the session is in progress,
+   * it may not notice those changes.
    */
   readonly index: SyncIndex
   /** The topic filter that selects which messages to reconcile. */
@@ -76,12 +78,14 @@ export interface SyncSessionInit {
   /**
    * The time range to reconcile.
    *
-   * If the peer started the session, ranges that lie entirely outside this window are answered as
-   * if they had no differences. All other ranges are compared with the whole index.
+   * If the peer started the session, this window only limits which of the peer's ranges are
+   * checked. A range that lies entirely outside the window is reported as having no differences.
+   * Any other range is compared with the whole index, even if it extends beyond the window.
    */
   readonly window: SyncWindow
   /**
-   * The payload layout to use when initiating a session. A responder uses the peer's layout.
+   * The payload format to use when initiating a session (see {@link SyncLayout}). If the peer
+   * initiates the session, the peer's format is used instead.
    *
    * @default 'topics'
    */
@@ -93,8 +97,8 @@ export interface SyncSessionInit {
  * The outcome of a sync session.
  *
  * - `in-sync`: there were no differences.
- * - `reconciled`: all differences were found, and each was reported in a step's `toSend` or
- *   `toFetch`.
+ * - `reconciled`: all differences were found, and each was reported in the `toSend` or `toFetch`
+ *   list of a {@link SyncStep}.
  * - `mismatch`: the peers have no topic in common, so nothing was compared.
  */
 export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
@@ -102,8 +106,9 @@ export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
 /** The result of processing one payload. */
 export interface SyncStep {
   /**
-   * The peer's pubsub topics, which are the only topics that it will sync. Present after a mismatch
-   * in the `spec` layout.
+   * The pubsub topics that the peer is willing to sync. Present if the two sides have no topic in
+   * common (the outcome is `mismatch`) and the session uses the `spec` payload layout (see
+   * {@link SyncLayout}).
    */
   readonly peerTopics?: readonly string[]
   /** The next frame to send to the peer, which may be empty. If this is absent, send nothing. */
@@ -113,13 +118,13 @@ export interface SyncStep {
    */
   readonly toSend: readonly SyncId[]
   /**
-   * The messages that are missing locally, according to the peer. They might not match the filter,
-   * or might not exist at all.
+   * The ids of the messages that are missing locally, according to the peer. These messages might
+   * not match the session's topic filter, or might not exist at all.
    */
   readonly toFetch: readonly SyncId[]
   /**
-   * The outcome of the session, present once the session has ended. When it is present, write
-   * `reply` and then close the stream.
+   * The outcome of the session, present only once the session has ended. In that case, send `reply`
+   * to the peer, if there is one, and then close the stream.
    */
   readonly outcome?: SyncOutcome
 }
@@ -160,7 +165,7 @@ export class SyncSession {
   /**
    * Creates a sync session.
    *
-   * @throws an {@link InvalidArgumentError} if the window is shorter than 8 ns
+   * @throws an {@link InvalidArgumentError} if the time range in `init.window` is shorter than 8 ns
    */
   constructor(init: SyncSessionInit) {
     const { pubsubTopics, contentTopics } = init.filter
@@ -181,9 +186,10 @@ export class SyncSession {
   }
 
   /**
-   * Starts the session as initiator and returns the first payload.
+   * Starts the session as the initiator, and returns the first payload to send to the peer.
    *
-   * @throws an {@link InvalidArgumentError} if the layout cannot express the filter
+   * @throws an {@link InvalidArgumentError} if the session's `filter` cannot be expressed in the
+   * chosen {@link SyncLayout}
    */
   open(): Uint8Array<ArrayBuffer> {
     const { filter, window, layout = 'topics' } = this.#init
@@ -203,8 +209,9 @@ export class SyncSession {
    * payload starts the session in the responder role.
    *
    * @throws an {@link InvalidMessageError} if the payload is malformed
-   * @throws a {@link ProtocolViolationError} if a range is outside the window (detail `window`),
-   * the first payload has no ranges (`empty`), or the session has already ended (`over`)
+   * @throws a {@link ProtocolViolationError} if a range is outside the session's time window
+   * (`detail` is `window`), the first payload has no ranges (`empty`), or the session has already
+   * ended (`over`)
    * @throws a {@link LimitExceededError} if the peer exceeds one of the limits in the session's
    * options
    */
