@@ -47,11 +47,11 @@ const impure = [
 const CLOCK = 'Read the time and set timers through base/lib/async/clock.ts.'
 
 /** TypeScript 6 parses a brace right after these tags as a type, which garbles a link in hovers. */
-const wordBeforeLink = {
+const wordBeforeBrace = {
   create: (context) => ({
     Program() {
       for (const { value, loc } of context.sourceCode.getAllComments()) {
-        const tag = /(@(?:throws|returns?))[\s*]*\{@link/.exec(value)?.[1]
+        const tag = /(@(?:throws|exception|returns?))[\s*]*\{/.exec(value)?.[1]
         if (tag !== undefined) {
           context.report({ loc, message: `Put a word first, as in "${tag} a {@link Name}".` })
         }
@@ -77,14 +77,14 @@ export default defineConfig(
     files: ['**/*.{ts,tsx}'],
     extends: [tseslint.configs.recommended],
     linterOptions: { reportUnusedDisableDirectives: 'error' },
-    plugins: { local: { rules: { 'word-before-link': wordBeforeLink } } },
+    plugins: { local: { rules: { 'word-before-brace': wordBeforeBrace } } },
     rules: {
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/explicit-module-boundary-types': 'error',
       '@typescript-eslint/no-explicit-any': 'error',
       '@typescript-eslint/no-unused-vars': ['error', UNUSED],
       eqeqeq: 'error',
-      'local/word-before-link': 'error',
+      'local/word-before-brace': 'error',
       'no-console': 'off',
       'no-restricted-syntax': ['error', ...shapeOfCode]
     }

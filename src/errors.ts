@@ -359,7 +359,7 @@ export class TimeoutError extends WakuLightError {
   }
 }
 
-/** An object such as a light node, an archive or an outbox has been closed. */
+/** A light node, archive, outbox or similar object was closed before or during the call. */
 export class ClosedError extends WakuLightError {
   override readonly name: string = 'ClosedError'
   override readonly code = 'ERR_CLOSED'

@@ -23,8 +23,7 @@ export class RlnError extends Error {
   /** Identifies the kind of error. */
   readonly code: RlnErrorCode
   /**
-   * The time at which the quota is renewed and message ids become available again, in milliseconds
-   * since the Unix epoch. (Each proof uses up one message id.) Set when the code is
+   * When the quota resets, in milliseconds since the Unix epoch. Set when the code is
    * `ERR_RLN_NO_QUOTA`.
    */
   readonly waitUntilMs: number | undefined

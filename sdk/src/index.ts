@@ -21,10 +21,12 @@ export { Store } from './store.ts'
 export * as utils from './utils.ts'
 export { createLightNode, WakuNode, waitForRemotePeer } from './waku-node.ts'
 
+/** Encodes a string as UTF-8. */
 export function utf8ToBytes(text: string): Uint8Array {
   return new TextEncoder().encode(text)
 }
 
+/** Decodes UTF-8 bytes to a string. */
 export function bytesToUtf8(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes)
 }

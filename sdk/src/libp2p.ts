@@ -133,7 +133,10 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
     super.addEventListener(...args)
   }
 
-  /** Attaches this view to a light node, and emits that node's state changes as libp2p events. */
+  /**
+   * Attaches this view to a light node. From then on, the node's state changes are emitted as
+   * libp2p events.
+   */
   attach(node: LightNode): void {
     const discovered = new Set<string>()
     const opened = new WeakSet<Connection>()

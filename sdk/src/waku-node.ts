@@ -72,8 +72,11 @@ export class WakuNode implements LightNode {
   readonly events: LightNode['events'] = new TypedEventEmitter<IWakuEvents>()
   readonly peerId: IWaku['peerId']
   readonly libp2p: Libp2p
+  /** The light push client, which publishes messages. */
   readonly lightPush: LightPush
+  /** The filter client, which subscribes to live messages. */
   readonly filter: Filter
+  /** The store client, which reads message history. */
   readonly store: Store
   readonly relay = undefined
   /** Read by `ReliableChannel`. @internal */

@@ -133,8 +133,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    */
   readonly retention?: Partial<Retention>
   /**
-   * The maximum size of an encoded message, in bytes. The size includes empty fields, because that
-   * is how the reference node (logos-delivery) encodes messages.
+   * The maximum size of an encoded message, in bytes. Empty fields count towards the size, because
+   * the reference node (logos-delivery) encodes them rather than omitting them.
    *
    * @default 153600
    */
@@ -296,8 +296,8 @@ export interface SyncOptions {
  */
 export interface ResumeOptions extends DeprecatedResumeOptions {
   /**
-   * How far back to fetch missed messages, in milliseconds. This never goes back further than the
-   * history that the `retention` option keeps. Defaults to 6 hours.
+   * How far back to fetch missed messages, in milliseconds. Capped by the `retention` option.
+   * Defaults to 6 hours.
    *
    * @default 21600000
    */

@@ -46,9 +46,9 @@ export interface ServiceNode {
    */
   remove(target: RemoveTarget, options?: RemoveOptions): Promise<RemoveResult>
   /**
-   * Resolves with the result of the service node's first attempt to fetch the messages that were
-   * relayed while it was down. The promise never rejects. The results of later attempts are
-   * reported in the log and the metrics.
+   * Resolves once the service node has first caught up on the messages that were relayed while it
+   * was down. It also resolves if `resume` is off or the node is closed, and never rejects. Later
+   * catch-ups are reported in the log and the metrics.
    */
   readonly resumed: Promise<Resumed>
   /**

@@ -23,7 +23,12 @@ import { SPREAD, type Spread, spread } from './sending/spread.ts'
 /* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the interface only adds an overload */
 // TypeScript 7 reports only the overload that it tries last, so this repeats the one with a codec.
 export interface LightPushClient {
-  /** @hidden */
+  /**
+   * Publishes a message through the first service node that accepts it. If a node fails, the client
+   * tries the others, then retries with backoff.
+   *
+   * @hidden
+   */
   push<C extends MaybeCodec = MaybeCodec>(
     message: IfCodec<C, OutgoingData<InputOf<C>>, OutgoingMessage>,
     options: PushOptions & { readonly codec: C }

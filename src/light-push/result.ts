@@ -28,7 +28,9 @@ export type PushReason =
 
 /** The outcome of a push, as reported by a single service node. */
 export interface PushOutcome {
+  /** Whether the message was published, judging by this attempt alone. */
   readonly status: PushStatus
+  /** Why the attempt has this status. */
   readonly reason: PushReason
   /**
    * The status code that the service node returned. Undefined for light push 2, which has no status
@@ -52,6 +54,7 @@ export interface PushAttempt extends PushOutcome {
   readonly protocol?: string | undefined
   /** The time at which the attempt started, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
+  /** How long the attempt took, in milliseconds. */
   readonly durationMs: number
   /**
    * The reason why this attempt got no response: either a waku-light error or, if it was aborted,

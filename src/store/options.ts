@@ -142,17 +142,16 @@ export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions |
 /** Options for {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {
   /**
-   * The point at which to start. Defaults to the criteria's `timeStart`, or else the current time.
-   * `null` is treated as unset.
+   * Where to start following. If omitted or `null`, defaults to `criteria.timeStart`, or to the
+   * current time if that isn't set.
    *
-   * If you pass a cursor, a message or a time, you get the same messages as from
-   * {@link StoreClient.page}.
-   *
-   * If you pass a page, you get every message from `page.start` onwards that isn't already in the
-   * page. A late message that sorts before `page.start` isn't delivered, because it belongs to the
-   * previous page. If there is no previous page, `follow` starts at the beginning of the range that
-   * the page's criteria select. For a page that was read without a codec, `page.beginning` is the
-   * cursor for that position.
+   * - After a cursor, a message or a time, `follow` delivers the same messages that
+   *   {@link StoreClient.page} would return.
+   * - After a page, it delivers every message from `page.start` onwards that isn't already in the
+   *   page. A message that arrives later but sorts before `page.start` is skipped, because it
+   *   belongs to the previous page.
+   * - After the oldest page, it starts at the beginning of that page's time range, so no such
+   *   message is skipped. On a page read without a codec, this starting point is `page.beginning`.
    */
   readonly after?: FollowStart | null | undefined
   /**
@@ -168,8 +167,8 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    */
   readonly filter?: FollowFilter | undefined
   /**
-   * The polling interval, in milliseconds. Defaults to 3 s, or to 10 s while the `filter`
-   * subscription is working.
+   * The polling interval, in milliseconds. Defaults to 3000, or to 10000 while the `filter`
+   * subscription is live.
    */
   readonly intervalMs?: number | undefined
   /**

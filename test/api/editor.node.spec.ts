@@ -27,7 +27,7 @@ function readComments() {
   return comments
 }
 
-/** Returns the names that an editor offers at each `|`, and those that it strikes through. */
+/** Returns what an editor offers at each `|`. */
 function complete(code: string) {
   const file = resolve('app.mts').replaceAll('\\', '/')
   const text = code.replaceAll('|', ' ')
@@ -42,11 +42,13 @@ function complete(code: string) {
     getCompilationSettings: () => ({ strict: true, module: ts.ModuleKind.NodeNext, types: [] }),
     getDefaultLibFileName: ts.getDefaultLibFilePath
   })
-  const entries = [...code.matchAll(/\|/g)].flatMap(
-    ({ index }) => service.getCompletionsAtPosition(file, index, {})?.entries ?? []
+  return [...code.matchAll(/\|/g)].flatMap(({ index }) =>
+    (service.getCompletionsAtPosition(file, index, {})?.entries ?? []).map(({ name }) => {
+      const details = service.getCompletionEntryDetails(file, index, name, {}, '', {}, undefined)
+      const isStruck = details?.kindModifiers.includes('deprecated')
+      return { name, isStruck, summary: ts.displayPartsToString(details?.documentation) }
+    })
   )
-  const struck = entries.filter(({ kindModifiers }) => kindModifiers?.includes('deprecated'))
-  return { offered: entries.map(({ name }) => name), struck: struck.map(({ name }) => name) }
 }
 
 describe('the API in an editor with TypeScript 6 [slow]', () => {
@@ -64,19 +66,27 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
   })
 
   it('still offers internal members, but strikes through only them and deprecated ones', () => {
-    const { offered, struck } = complete(`import { LightPushClient } from 'waku-light'
+    const offered = complete(`import { LightPushClient } from 'waku-light'
       import { createLightNode } from 'waku-light/node'
       const lightPush = new LightPushClient(await createLightNode({ | }))
       lightPush.|push({ contentTopic: '', payload: new Uint8Array() }, { | })`)
-    expect(offered).to.include.members(['serviceNodes', 'push', 'timeoutMs', 'pubsubTopic'])
-    expect(struck).to.have.members([
+    expect(offered.map(({ name }) => name)).to.include.members(['serviceNodes', 'push', 'retry'])
+    expect(offered.filter(({ isStruck }) => isStruck).map(({ name }) => name)).to.have.members([
       ...['isKeyGenerated', 'pushWithSender', 'sender'],
       ...['clusterId', 'shardCount', 'pubsubTopics', 'sendAhead']
     ])
   })
 
-  it('is protected by a lint rule against a link right after a tag', async () => {
-    const tags = ['@throws {@link A} if', '@returns {@link A}', '@throws\n * {@link A}']
+  it('has a summary for each method of the clients, even if its first overload is hidden', () => {
+    const offered = complete(`import { LightPushClient, StoreClient } from 'waku-light'
+      import { FilterClient } from 'waku-light/filter'
+      LightPushClient.prototype.|push; StoreClient.prototype.|page; FilterClient.prototype.|subscribe`)
+    expect(offered.map(({ name }) => name)).to.include.members(['push', 'follow', 'subscribe'])
+    expect(offered.filter(({ isStruck, summary }) => !isStruck && summary === '')).to.deep.equal([])
+  })
+
+  it('is protected by a lint rule against a brace right after a tag', async () => {
+    const tags = ['@throws {@link A} if', '@returns { a, b }', '@exception\n * { @link A}']
     const eslint = new ESLint()
     const lint = async (tag: string) => {
       const code = `/**\n * Runs.\n * ${tag}\n */\nexport function run(): void {}\n`
@@ -84,7 +94,7 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
       return result?.messages.map(({ ruleId }) => ruleId)
     }
     for (const tag of tags) {
-      expect(await lint(tag), tag).to.deep.equal(['local/word-before-link'])
+      expect(await lint(tag), tag).to.deep.equal(['local/word-before-brace'])
       expect(await lint(tag.replace('{', 'an {')), tag).to.deep.equal([])
     }
   })

@@ -81,8 +81,8 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   /** The maximum size of the response, in bytes. */
   readonly maxResponseBytes: number
   /**
-   * Whether the request can be sent a second time if its stream breaks, even though the service
-   * node may have read it.
+   * Whether the request is safe to send a second time after a stream failure, even if the service
+   * node may already have read the first copy.
    *
    * @default false
    */

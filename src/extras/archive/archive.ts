@@ -68,7 +68,10 @@ export type CoverageUpdate = (coverage: Coverage | undefined) => Coverage | unde
  * which it removes messages.
  */
 export interface Coverage {
-  /** The time from which the archive should contain every message, in nanoseconds. */
+  /**
+   * The time from which the archive is meant to contain every message, in nanoseconds since the
+   * Unix epoch.
+   */
   readonly since: bigint
   /**
    * The time ranges that have been compared with a store node. For each range, the archive has

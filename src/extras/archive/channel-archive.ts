@@ -58,14 +58,15 @@ export interface Receipt extends ArchiveKey {
    */
   readonly prunedAtMs?: number | undefined
   /**
-   * If true, {@link Archive.has} still reports the message as present even though it was removed,
-   * so that comparisons with store nodes don't fetch it again.
+   * Whether the message was removed but is still reported as present by {@link Archive.has}. This
+   * prevents it from being fetched again when the archive is compared with store nodes.
    *
-   * This flag is set when a message is removed in either of these cases:
+   * Removing a message sets this flag if any of the following is true:
    *
-   * - The message failed to decode.
-   * - The message lies in a time range that is still being compared with store nodes on behalf of a
-   *   consumer (see {@link Channel.consume}).
+   * - The user removed the message (see {@link Receipt.isRemoved}).
+   * - The message was evicted because it failed to decode.
+   * - Its time range is still being checked for messages that a consumer may have missed (see
+   *   {@link Channel.consume}).
    */
   readonly isDropped?: boolean | undefined
   /**
@@ -74,8 +75,8 @@ export interface Receipt extends ArchiveKey {
    */
   readonly isRemoved?: boolean | undefined
   /**
-   * The message's identity, kept here if a channel erased the payload because the author deleted
-   * the message. See {@link ArchivedMessage.erased}.
+   * The message's identity. Only set if the author deleted the message and a channel erased its
+   * payload.
    */
   readonly erased?: Identity | undefined
   /** True if the message deletes another message, which may not have arrived yet. */

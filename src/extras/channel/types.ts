@@ -251,20 +251,24 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Waits until every message that you have sent so far has reached a store node. Sending continues
    * even if the wait is aborted or times out.
    *
-   * @throws a {@link NotStoredError} with the ids of the messages that were not stored in time.
-   * Messages with the status `failed` or `unknown` also cause this error, until you retry or cancel
-   * them. So do messages that the storage had to drop. Those are reported again by each `flush`
-   * call, up to and including the first call that has no other failures to report.
+   * Two kinds of earlier failure also make the call reject:
+   *
+   * - Messages with the status `failed` or `unknown`. These are reported until you retry or cancel
+   *   them.
+   * - Messages that the channel had to drop from its storage. These are reported until a call fails
+   *   solely because of them, and not after that.
+   *
+   * @throws a {@link NotStoredError} with the ids of the messages that failed or were not stored in
+   * time
    */
   flush(options?: WaitOptions): Promise<void>
   /**
    * Waits until the channel has fetched the newest messages that the store nodes currently have.
    * With `history: 'all'`, waits for the entire history.
    *
-   * Call this method after the user logs in, so that the channel reconnects right away. If the
-   * channel's `connect` callback has failed, it is retried immediately. If the service nodes are
-   * rejecting the light node's peer id, each tab that shares the storage is also allowed to call
-   * `connect` again.
+   * Calling this method also prompts the channel to reconnect, so call it after the user logs in.
+   * The channel retries a failed `connect` callback immediately. If the service nodes are rejecting
+   * the light node's peer id, the channel runs `connect` again too, in other tabs if necessary.
    *
    * @throws a {@link TimeoutError} if `timeoutMs` elapses. Its `cause` is
    * {@link ChannelStatus.error}.
@@ -314,8 +318,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
     options?: ConsumeOptions
   ): Promise<void>
   /**
-   * Closes the channel. Unsent messages stay in the storage, and are sent by another tab or the
-   * next time your app starts.
+   * Closes the channel. Unsent messages remain in storage until another tab sends them or your app
+   * starts again.
    *
    * Without the `storage` option, the call waits up to five seconds for unsent messages to go out.
    * If any have to be abandoned, `status.error` is set to a {@link NotStoredError} with their ids.

@@ -32,7 +32,11 @@ export interface FilterClientInit {
 /* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the interface only adds an overload */
 // TypeScript 7 reports only the overload that it tries last, so this repeats the one with a codec.
 export interface FilterClient {
-  /** @hidden */
+  /**
+   * Subscribes to live messages, until you close the subscription.
+   *
+   * @hidden
+   */
   subscribe<C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,
     onMessage: IfCodec<

@@ -15,7 +15,7 @@ const STATUS_MAX_MESSAGE_BYTES = 1023 * 1024
  * relay messages that have a rate limit proof (RLN), which you can generate with `waku-light-rln`.
  * See {@link PushOptions.proof}.
  *
- * These settings date from December 2026 and have not been tested from a browser.
+ * These settings are current as of December 2026, but have not been tested from a browser.
  */
 export const WAKU_NETWORK: Network = {
   clusterId: 1,
@@ -36,7 +36,7 @@ export const WAKU_NETWORK: Network = {
  * They don't accept WebSocket connections, so web pages have to connect through your own service
  * node.
  *
- * These settings date from December 2026.
+ * These settings are current as of December 2026.
  */
 export const LOGOS_TEST: Network = {
   clusterId: 2,
@@ -49,7 +49,7 @@ export const LOGOS_TEST: Network = {
  * They don't accept WebSocket connections, so web pages have to connect through your own service
  * node.
  *
- * These settings date from December 2026.
+ * These settings are current as of December 2026.
  */
 export const LOGOS_DEV: Network = {
   clusterId: 3,
@@ -60,7 +60,7 @@ export const LOGOS_DEV: Network = {
 /**
  * The Status app's network (cluster 16, shard 32).
  *
- * These settings date from December 2026 and have not been tested from a browser.
+ * These settings are current as of December 2026, but have not been tested from a browser.
  */
 export const STATUS_PROD: Network = {
   clusterId: 16,
@@ -79,7 +79,7 @@ export const STATUS_PROD: Network = {
 /**
  * The Status app's test network (cluster 16, shard 32).
  *
- * These settings date from December 2026 and have not been tested from a browser.
+ * These settings are current as of December 2026, but have not been tested from a browser.
  */
 export const STATUS_STAGING: Network = {
   clusterId: 16,
@@ -112,7 +112,7 @@ const RAILGUN_WEBSOCKET_NODES: NodeSource = {
 /**
  * The Railgun network (cluster 5), which has a single pubsub topic.
  *
- * These settings date from December 2026 and have not been tested from a browser.
+ * These settings are current as of December 2026, but have not been tested from a browser.
  */
 export const RAILGUN: Network = {
   clusterId: 5,

@@ -97,6 +97,7 @@ export interface OutboxEntry {
   readonly seq: number
   /** A revision number that increases each time the entry changes. */
   readonly revision: number
+  /** The entry's delivery state. See {@link OutboxState} for the meaning of each value. */
   readonly state: OutboxState
   readonly contentTopic: string
   /**

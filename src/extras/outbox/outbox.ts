@@ -32,7 +32,7 @@ export interface Outbox {
    * evicted to make room for other entries.
    */
   get(id: string): OutboxEntry | undefined
-  /** Returns all entries in order. */
+  /** Returns all entries, in the order in which they were enqueued. */
   list(): OutboxEntry[]
   /** Returns the content of an entry's message, or undefined once it has been delivered. */
   message(id: string): Promise<OutboxMessage | undefined>

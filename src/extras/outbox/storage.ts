@@ -27,8 +27,8 @@ export interface SavedKey extends OutboxKey {
  */
 export interface OutboxStorage {
   /**
-   * Identifies the data that this storage reads and writes. If several outboxes use storages with
-   * the same scope, only one of those outboxes sends at a time.
+   * Identifies the data that this storage reads and writes. Among outboxes that share a scope, only
+   * one sends at a time.
    */
   readonly scope: string
   /**

@@ -8,14 +8,17 @@ import { useSource } from './use-source.ts'
  * channel changes. During server rendering, the hook doesn't open a channel, and returns the
  * messages from `initialPage`.
  *
- * You can pass the options inline. The hook opens a new channel when the topic, the storage, a key
- * or any other plain value changes. Functions such as `connect` are captured from the render in
- * which that change happened. If your custom codec uses keys, give it a `keyId` that changes
- * whenever they do. If it wraps `encrypted`, forward that codec's `keyId`.
+ * You can pass the options inline, without memoising them. The hook opens a new channel when the
+ * topic or a non-function option changes, such as `storage` or an encryption key. Changing a
+ * function such as `connect` doesn't reopen the channel, which keeps the functions that it was
+ * opened with.
+ *
+ * If your custom codec uses encryption keys, give it a `keyId` that changes whenever they do. If it
+ * wraps `encrypted`, forward that codec's `keyId`.
  *
  * @param contentTopic - the channel's content topic. If undefined, no channel is opened.
  * @param options - the same options as for {@link openChannel}. If undefined, no channel is opened,
- * which is useful while a key is still loading.
+ * which is useful while an encryption key is still loading.
  *
  * @example
  * ```ts

@@ -126,8 +126,8 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    */
   readonly pollIntervalMs?: number | undefined
   /**
-   * The number of store nodes to use. With a value of 3 or more, additional store nodes are queried
-   * as a fallback if some of the chosen ones fail.
+   * How many store nodes to use. If this is 3 or more, a node that fails is replaced with another
+   * one. If it is 1 or 2, no other nodes are queried when one fails.
    *
    * @default 3
    */

@@ -53,8 +53,8 @@ export interface SqliteStorage extends ChannelStorage {
  * created by an earlier release, the first deletion rewrites it, provided there is enough disk
  * space for a copy.
  *
- * @param file - a path or a `file:` URL. The folder must already exist. The file is created if
- * necessary, and is readable only by its owner.
+ * @param file - a path or a `file:` URL. The folder must already exist. If the file doesn't exist,
+ * it is created so that only its owner can read it.
  * @throws an {@link InvalidArgumentError} if `file` is not a valid path or file URL
  *
  * @example

@@ -167,21 +167,23 @@ export interface SyncOptions {
   readonly maxBackoffMs?: number | undefined
   /**
    * The maximum number of messages in the in-memory index that sync uses to compare the archive
-   * with peers. When the index is full, its oldest entries are dropped.
+   * with peers. When the index is full, its oldest entries are dropped. A session fails with
+   * `ERR_LIMIT_EXCEEDED` if the archive has more messages than this in the session's time range.
    *
    * @default 1000000
    */
   readonly maxEntries?: number | undefined
   /**
-   * The maximum number of messages to accept from a peer in one sync session. A session also stops
-   * comparing messages once it has found this many differences.
+   * The maximum number of messages to accept in one sync session, whether they come from the peer
+   * or from store nodes. A session also stops comparing messages once it has found this many
+   * differences.
    *
    * @default 100000
    */
   readonly maxMessages?: number | undefined
   /**
-   * The maximum total size of the messages to accept from a peer in one sync session, in bytes.
-   * Defaults to 256 MiB.
+   * The maximum total size of the messages to accept in one sync session, in bytes. Defaults to
+   * 256 MiB.
    *
    * @default 268435456
    */

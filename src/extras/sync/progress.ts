@@ -23,7 +23,8 @@ export interface SyncResult {
    *   ended before all differences were found. In both cases, the next session continues the work.
    *   The outcome is also `partial` if the peer did not compare the oldest part of the time range
    *   (see `comparedSince`).
-   * - `mismatch`: the peers have no topic in common, so nothing was compared.
+   * - `mismatch`: nothing was compared, because the peers have no topic in common or the peer
+   *   requires both sides to sync the same set of shards.
    */
   readonly outcome: 'in-sync' | 'reconciled' | 'partial' | 'mismatch'
   /**

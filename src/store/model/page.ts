@@ -18,6 +18,7 @@ export type RejectionReason =
  * The query continues with the next entry.
  */
 export interface RejectedEntry {
+  /** Why the client rejected the entry. */
   readonly reason: RejectionReason
   /** The hash that the store node sent, if any. */
   readonly messageHash?: Uint8Array<ArrayBuffer>
@@ -29,6 +30,7 @@ export interface RejectedEntry {
 export interface MessagePage {
   /** The page's messages, oldest first regardless of the query's direction. */
   readonly messages: readonly StoredMessage[]
+  /** The entries that the store node sent but the client rejected, each with a reason. */
   readonly rejected: readonly RejectedEntry[]
   /**
    * A resume token that you can save. To continue after this page, even if it was the last one,

@@ -42,12 +42,11 @@ export interface RawEntry {
  *
  * - `more`: another page follows.
  * - `complete`: the store node reports that there are no more messages.
- * - `unverifiable`: the node sent no more messages, but some may be missing. Either the response
- *   would look the same if the node had failed, or it came from a spare node and the first listed
- *   node hasn't confirmed it.
+ * - `unverifiable`: the node sent no more messages, but some may be missing.
  *
- * The first listed node is the first service node that you configured that has a store for the
- * shard. Any other node is a spare node, and may have a shorter history.
+ * A page is `unverifiable` if the response is indistinguishable from the one that the node sends
+ * after an internal error. It is also `unverifiable` if it came from a spare node, which may have a
+ * shorter history, and the first node in `serviceNodes` that serves the shard hasn't confirmed it.
  */
 export type Completeness = 'more' | 'complete' | 'unverifiable'
 

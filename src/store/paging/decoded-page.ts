@@ -52,8 +52,9 @@ export interface DecodedPage<T = unknown>
    */
   readonly end: string
   /**
-   * The entries that the client rejected because they were malformed, were altered, or didn't match
-   * the criteria. Like {@link HistoryPage.rejected}, but with the hashes as hex strings.
+   * The entries that the client rejected because they were malformed, altered or duplicated, or
+   * didn't match the criteria. Like {@link HistoryPage.rejected}, but with the hashes as hex
+   * strings.
    */
   readonly rejected: readonly (Omit<RejectedEntry, 'messageHash'> & {
     readonly messageHash?: string | undefined

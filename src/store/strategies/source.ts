@@ -16,8 +16,8 @@ export interface SourceState {
   /** The number of messages that the query has delivered so far but that this node didn't have. */
   readonly lackedCount: number
   /**
-   * The start of the time range that was requested from this store node. Undefined if the node was
-   * asked for the query's whole range.
+   * The start of the time range that was requested from this store node, or its end in a backward
+   * query. Undefined if the node was asked for the query's whole range.
    */
   readonly since?: bigint
   /**

@@ -22,6 +22,7 @@ export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'fa
 export interface ChannelMessage<T> {
   /** The id of the message, which is the same for all participants. */
   readonly id: string
+  /** Your data, as decoded by the codec. */
   readonly data: T
   /**
    * When the message was sent, according to its author's clock. For an encrypted message, this is

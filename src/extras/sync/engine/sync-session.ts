@@ -59,10 +59,9 @@ export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
 /**
  * Session options tuned for syncing with the reference node (logos-delivery).
  *
- * Where this library would split a range further, the reference node lists the range's items
- * instead (up to 100 of them), so sending it more, smaller ranges saves bandwidth. The reference
- * node also never fetches messages itself, so there is no point in telling it which messages it is
- * missing.
+ * The reference node lists a range's items (up to 100) in cases where this library would split the
+ * range further, so sending it many small ranges saves bandwidth. It also never fetches messages
+ * itself, so there is no point in telling it which messages it is missing.
  */
 export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
 
@@ -99,16 +98,17 @@ export interface SyncSessionInit {
  * - `in-sync`: there were no differences.
  * - `reconciled`: all differences were found, and each was reported in the `toSend` or `toFetch`
  *   list of a {@link SyncStep}.
- * - `mismatch`: the peers have no topic in common, so nothing was compared.
+ * - `mismatch`: nothing was compared, because the peers have no topic in common or, with the
+ *   `shards` and `spec` layouts, don't sync the same set of shards.
  */
 export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
 
 /** The result of processing one payload. */
 export interface SyncStep {
   /**
-   * The pubsub topics that the peer is willing to sync. Present if the two sides have no topic in
-   * common (the outcome is `mismatch`) and the session uses the `spec` payload layout (see
-   * {@link SyncLayout}).
+   * The pubsub topics that the peer is willing to sync. Present if the outcome is `mismatch` and
+   * the session uses the `spec` payload layout (see {@link SyncLayout}), which requires both sides
+   * to sync the same set of shards.
    */
   readonly peerTopics?: readonly string[]
   /** The next frame to send to the peer, which may be empty. If this is absent, send nothing. */
@@ -209,9 +209,9 @@ export class SyncSession {
    * payload starts the session in the responder role.
    *
    * @throws an {@link InvalidMessageError} if the payload is malformed
-   * @throws a {@link ProtocolViolationError} if a range is outside the session's time window
-   * (`detail` is `window`), the first payload has no ranges (`empty`), or the session has already
-   * ended (`over`)
+   * @throws a {@link ProtocolViolationError} if a range is outside the time window that the
+   * initiator's first payload covered (`detail` is `window`), the first payload has no ranges
+   * (`empty`), or the session has already ended (`over`)
    * @throws a {@link LimitExceededError} if the peer exceeds one of the limits in the session's
    * options
    */
