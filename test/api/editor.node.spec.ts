@@ -44,7 +44,15 @@ function complete(code: string) {
   })
   return [...code.matchAll(/\|/g)].flatMap(({ index }) =>
     (service.getCompletionsAtPosition(file, index, {})?.entries ?? []).map(({ name }) => {
-      const details = service.getCompletionEntryDetails(file, index, name, {}, '', {}, undefined)
+      const details = service.getCompletionEntryDetails(
+        file,
+        index,
+        name,
+        {},
+        undefined,
+        {},
+        undefined
+      )
       const isStruck = details?.kindModifiers.includes('deprecated')
       return { name, isStruck, summary: ts.displayPartsToString(details?.documentation) }
     })
