@@ -83,7 +83,11 @@ export interface Outbox {
   close(): Promise<void>
 }
 
-/** @deprecated Pass `storage` in `components` instead of in `options`. */
+/**
+ * Creates an outbox and starts sending the entries in its storage.
+ *
+ * @deprecated Passing `storage` in `options` is deprecated. Pass it in `components` instead.
+ */
 export function createOutbox(
   components: DeprecatedOutboxComponents,
   options: OutboxInit
