@@ -9,8 +9,9 @@ import { assertArgument, messageOf, RlnError } from './errors.ts'
 import { toEpoch } from './values.ts'
 
 /**
- * The range of message ids that one device may use. Each rate limit proof uses a message id, which
- * is a number that a member may use only once per epoch.
+ * The range of RLN message ids that one device may use. Each rate limit proof uses up one id. An
+ * RLN member may use each id only once per epoch (the period over which the quota is counted), so
+ * devices that share a keystore must use ranges that don't overlap.
  */
 export interface MessageIdRange {
   /** The lowest id in the range. Ids start at 0. */

@@ -57,9 +57,10 @@ export interface ProverOptions {
    */
   readonly counterFile?: string | undefined
   /**
-   * If true, the prover doesn't check the membership or load its files until the first message is
-   * sent, so your app can start offline. It also means that only the tab that sends messages starts
-   * a worker to generate proofs.
+   * If true, the prover doesn't check your RLN membership or load the files specified by `files`
+   * until the first message is sent, so your app can start offline. It also means that if your app
+   * is open in several browser tabs, only the one that sends messages starts a worker to generate
+   * proofs.
    */
   readonly lazy?: boolean | undefined
   /**

@@ -17,8 +17,11 @@ import {
 /** Generates rate limit proofs. Pass it as the `proof` option of a push, an outbox or a channel. */
 export interface Prover {
   /**
-   * Generates the rate limit proof for a message. Each call uses up one message id from the quota
-   * for the epoch, even when the new proof replaces one that a service node rejected.
+   * Generates the rate limit proof for a message.
+   *
+   * Each call counts against your quota for the current epoch (the rate limit period), because it
+   * uses up one of that epoch's message ids. This is true even if the new proof replaces one that a
+   * service node rejected.
    */
   (
     message: ProvedMessage,
@@ -29,9 +32,11 @@ export interface Prover {
     }
   ): Promise<Uint8Array<ArrayBuffer>>
   /**
-   * Does the slow work that precedes a proof, such as warming up the worker. If the quota is used
-   * up, the result says how long to wait. waku-light calls this method before it sets a message's
-   * timestamp.
+   * Does the slow work that precedes a proof, such as warming up the worker. waku-light calls this
+   * method before it sets a message's timestamp.
+   *
+   * If the current epoch's quota of proofs is used up, it resolves to `{ waitUntilMs }`, the time
+   * to wait until before trying again. Otherwise it resolves to undefined.
    */
   prepare(context?: {
     readonly signal?: AbortSignal | undefined

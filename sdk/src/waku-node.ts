@@ -181,12 +181,13 @@ export class WakuNode implements LightNode {
   /**
    * Waits until each of the given protocols is supported by a connected service node.
    *
-   * As in `@waku/sdk`, the behaviour is different if a service node is already connected when you
-   * call this method. It then waits for at most 10 s, and only for the protocols that you specify
-   * explicitly. After that, the promise resolves even if no node supports them.
+   * If a service node is already connected when you call this method, it waits only for the
+   * protocols that you specify explicitly, and for at most 10 s. The promise then resolves even if
+   * no node supports those protocols. This matches the behaviour of `@waku/sdk`.
    *
-   * @throws a {@link NoUsablePeerError} if the timeout expires. Its `failures` property lists the
-   * reason for each service node.
+   * @throws a {@link NoUsablePeerError} if no service node was connected when you called the method
+   * and the timeout expires. The error's `failures` property lists the reason for each service
+   * node.
    */
   async waitForPeers(protocols?: Protocols[], timeoutMs?: number): Promise<void> {
     const session = await this.#getSession().catch((error) => {

@@ -53,9 +53,11 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * that are already in the database stay there, but are hidden from clients.
    *
    * The nodes listed in `peers` may still relay messages from other applications. This node
-   * forwards those messages to its other peers, but doesn't store them. If it misses any of them on
-   * relay, the `resume` and `sync` features download and then discard them. To avoid downloading
-   * them again, the node remembers the last 250,000 discarded messages until it stops.
+   * forwards those messages to its other peers, but doesn't store them.
+   *
+   * If such a message doesn't reach this node through relay, the `resume` and `sync` features
+   * download it and then discard it. To avoid downloading the same messages again, the node
+   * remembers the last 250,000 discarded messages until it stops.
    */
   readonly applications?: readonly string[]
   /**
@@ -107,9 +109,9 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * Limits how much each IP address may publish. Only new messages count towards the budget, so a
    * client can always retry a push. By default, there is no limit.
    *
-   * Ephemeral messages have a separate budget of the same size. On top of that budget, an address
-   * may send one 1 kB ephemeral message per second for each connection that
-   * `maxConnectionsPerAddress` allows.
+   * Ephemeral messages have a separate budget of the same size, plus an extra allowance for traffic
+   * such as presence and typing indicators. This allowance lets each address send
+   * `maxConnectionsPerAddress` ephemeral messages of 1 kB every second.
    */
   readonly budget?: Budget
   /**
@@ -185,8 +187,9 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * peers. Pass `true` to use the default {@link ResumeOptions}. Defaults to `true` if `database`
    * is set, and to `false` otherwise.
    *
-   * The node only queries the peers listed in `peers` or added with `connect()`. If there are no
-   * such peers, a node without access restrictions queries all its peers.
+   * The node only queries the peers listed in `peers` or added with `connect()`. If you haven't
+   * specified any, it queries all its peers instead, unless you restrict access with
+   * `applications`, `authorize`, `budget` or `requireContentTopics`.
    */
   readonly resume?: boolean | ResumeOptions
   /** The maximum number of clients that can be connected at once. @default 5000 */
@@ -216,7 +219,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * 256 MiB.
    *
    * Above this limit, the oldest responses are dropped. Dropped responses are counted in the
-   * `waku_requests_total{status="unread"}` metric, as are responses that exceed `requestTimeoutMs`.
+   * `waku_requests_total{status="unread"}` metric, as are responses that aren't read within
+   * `requestTimeoutMs`.
    */
   readonly maxUnreadBytes?: number
   /**
@@ -229,9 +233,9 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly maxIncomingBytes?: number
   /**
    * How long a client has to read a response, measured from the start of the request, in
-   * milliseconds.
+   * milliseconds. If you set a value, it is a hard limit.
    *
-   * Defaults to 30 s. With the default, a slow client gets more time as long as it sustains 3 kB/s.
+   * By default, a client has 30 s, and a slow client gets more time as long as it sustains 3 kB/s.
    */
   readonly requestTimeoutMs?: number
   /**
@@ -239,8 +243,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * metadata exchange), in milliseconds. Connections that time out are counted in the
    * `waku_connections_closed_total{limit="handshake"}` metric.
    *
-   * Defaults to 30 s, which is extended if the metadata is queued behind other data on a slow
-   * connection.
+   * Defaults to 30 s. If you don't set this option, the metadata exchange gets extra time when it
+   * is queued behind other data on a slow connection.
    */
   readonly handshakeTimeoutMs?: number
   /**
@@ -248,10 +252,12 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * same timeout applies to relay peers. Connections that time out are counted in the
    * `waku_connections_closed_total{limit="idle"}` metric.
    *
-   * Defaults to 80 s: the service node sends a ping every 60 s and waits 20 s for the response. The
-   * default timeout is extended if the response is queued behind other data on a slow connection.
-   * So if a connection dies with data in transit, the node can take up to 90 s longer to notice, or
-   * up to 23 minutes with mplex, which doesn't acknowledge data.
+   * Defaults to 80 s: the service node sends a ping every 60 s and waits 20 s for the response.
+   *
+   * With the default timeout, the node also allows extra time for data in transit, because on a
+   * slow connection the response can be queued behind that data. As a result, it can take up to
+   * 90 s longer to notice a connection that died during a transfer. If the connection uses the
+   * mplex stream multiplexer, which doesn't acknowledge data, this can take up to 23 minutes.
    */
   readonly idleTimeoutMs?: number
   /** Overrides the service node's clock. Intended for tests. */

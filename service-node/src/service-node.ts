@@ -28,9 +28,9 @@ export interface ServiceNode {
    * Permanently removes messages from the service node's database. The node won't store them again,
    * no matter who sends them. Other databases and clients keep their copies.
    *
-   * Unlike the `remove` command, this method removes a topic's messages without confirmation. Pass
-   * `dryRun` to count them first. If the call fails partway through, call it again to remove the
-   * rest.
+   * Unlike the `waku-light-service-node remove` command, this method doesn't require confirmation
+   * before it removes a topic's messages. Pass `dryRun` to count them first. If the call fails
+   * partway through, call it again to remove the rest.
    *
    * @throws an {@link InvalidArgumentError} if an argument is invalid, in which case nothing is
    * removed

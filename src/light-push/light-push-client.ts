@@ -112,11 +112,12 @@ export class LightPushClient {
    * first.
    *
    * Retries never create duplicates: once the message may have been sent, every attempt uses
-   * identical bytes. A node that may already have the message is tried at most once more, and only
-   * if no other node is left.
+   * identical bytes. If it is unclear whether a node received the message, the client retries that
+   * node at most once, and only if no other node is left.
    *
-   * If you start many pushes at once, they are queued, and each gets its timestamp when its turn
-   * comes. A message that definitely hasn't been sent gets a new timestamp if it has to wait again.
+   * If you start many pushes at once, they are queued, and each message gets its timestamp when it
+   * reaches the front of the queue. If a message is delayed again after that, it can get a new
+   * timestamp, but only if it definitely hasn't been sent.
    *
    * @returns the result, including all attempts. `push` doesn't throw on a timeout, unreachable
    * nodes, a protocol violation, or an abort after something was sent, so always check the result.

@@ -34,13 +34,14 @@ export interface OutgoingMessage {
    * The message's timestamp, as a `Date` or in nanoseconds since the Unix epoch. Defaults to the
    * current time, adjusted so that no two messages share a timestamp.
    *
-   * A default timestamp is refreshed while the message is waiting to be sent, unless the message
-   * may already have been sent. With a rate limit prover, it is refreshed at most once. Once the
-   * timestamp is 18 s old, no store node would keep the message, so the client stops trying to send
-   * it and the push ends with an `error`.
+   * Store nodes don't keep a message that arrives with an old timestamp, so the client refreshes
+   * the default timestamp while the message is waiting to be sent. It stops doing so once an
+   * attempt may have reached a service node. If you use a rate limit prover, the timestamp is
+   * refreshed at most once. If the timestamp becomes 18 s old, the client stops trying to send the
+   * message, and the push ends with an `error`.
    *
    * If the message is ephemeral or you set the timestamp yourself, the timestamp is never
-   * refreshed, and the age limit doesn't apply.
+   * refreshed, and the 18 s limit doesn't apply.
    */
   readonly timestamp?: TimeInput | undefined
   /**
@@ -123,27 +124,28 @@ export interface PushOptions extends CallOptions<PushProgress> {
   readonly pubsubTopic?: string | undefined
   /**
    * A prover that creates the message's rate limit proof. It is called once a service node is
-   * connected and the timestamp is set.
+   * connected and the message's timestamp is set.
    *
    * - If a node rejects the proof, the prover is called once more. If the new proof is rejected
    *   too, {@link PushResult.hint} gives the likely cause.
-   * - If a node without relay peers accepts the proof and then rejects it on a retry, no new proof
-   *   is created, and the result has no `hint`.
-   * - A slow prover is given one message at a time. If a push has too little time left for a proof,
-   *   the prover isn't called for it.
-   * - If the quota is exhausted, the push waits if its timeout allows. Otherwise it ends with
-   *   {@link PushResult.waitingUntilMs} set.
-   * - If the prover throws any other error before anything is sent, the push rejects with that
-   *   error.
+   * - A node without relay peers may accept the proof without relaying the message, and then reject
+   *   the same proof when the push is retried. This doesn't mean that the proof was invalid, so no
+   *   new proof is created, and the result has no `hint`.
+   * - If the prover is slow, concurrent pushes take turns to use it. If too little of a push's
+   *   timeout is left to create a proof, the prover isn't called for that push.
+   * - If the prover has used up its quota of proofs, the push waits for the quota to reset. If the
+   *   push's timeout doesn't allow that, it ends with {@link PushResult.waitingUntilMs} set.
+   * - If the prover throws for any reason other than its quota, and nothing has been sent yet, the
+   *   push rejects with that error.
    */
   readonly proof?: RateLimitProver | undefined
   /**
    * The maximum number of attempts across all service nodes. Defaults to the client's
    * `maxAttempts`.
    *
-   * By default, if a node turns out not to serve the message's shard, that attempt isn't counted,
-   * as long as another node may serve the shard. If you set `maxAttempts` or `retry: false`, such
-   * attempts are counted too.
+   * An attempt normally doesn't count towards the limit if the node turns out not to serve the
+   * message's shard and another node may serve it. Such attempts do count if you set `maxAttempts`
+   * explicitly (here or on the client) or pass `retry: false`.
    */
   readonly maxAttempts?: number | undefined
   /**
@@ -155,7 +157,7 @@ export interface PushOptions extends CallOptions<PushProgress> {
   readonly retry?: boolean | undefined
   /**
    * The number of service nodes that should accept the message. They are contacted in parallel.
-   * Once one of them has accepted the message, the client stops waiting for any node that is
+   * Once one of them has accepted the message, the client gives up on any other node that has been
    * unresponsive for about three seconds.
    *
    * Even with a redundancy of 1, the client tries other nodes if the first one makes no progress
@@ -169,9 +171,9 @@ export interface PushOptions extends CallOptions<PushProgress> {
    *
    * - `'published'`: a service node has accepted and relayed the message.
    * - `'stored'`: after publishing, the client also looks the message up on store nodes, checking
-   *   several times before it considers the message missing. If nodes other than the one that
-   *   accepted the message don't have it, the client pushes the same bytes to them too. See
-   *   {@link PushResult.stored} for the outcome. Requires `new LightPushClient(node, { store })`.
+   *   several times before it considers the message missing. If the lookups keep coming back empty,
+   *   the client pushes the same bytes to additional service nodes. See {@link PushResult.stored}
+   *   for the outcome. Requires `new LightPushClient(node, { store })`.
    *
    * @default 'published'
    */
@@ -208,16 +210,21 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
    */
   readonly maxMessageBytes?: number | undefined
   /**
-   * The timeout for each push, in milliseconds. Defaults to an idle timeout of 30 s, which restarts
-   * whenever the push or its queue makes progress. A value that you set is a hard limit.
+   * The timeout for each push, in milliseconds. If you set a value, it is a hard limit.
+   *
+   * The default is an idle timeout of 30 s. It restarts whenever the push makes progress, or the
+   * queue in which the push is waiting moves forward.
    */
   readonly timeoutMs?: number | undefined
   /**
    * The maximum number of attempts per push, across all service nodes. Defaults to 5.
    *
-   * Two kinds of attempt don't count towards the default limit: those that get a "too many
-   * requests" response, and the first attempt on each node that serves shards other than the
-   * message's. If you set a limit yourself, they do count.
+   * If you set this option, every attempt counts towards the limit. With the default, two kinds of
+   * attempt don't count:
+   *
+   * - An attempt that gets a "too many requests" response.
+   * - The first attempt on each node that doesn't serve the message's shard, as long as another
+   *   node may serve it.
    */
   readonly maxAttempts?: number | undefined
   /**

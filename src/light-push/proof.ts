@@ -17,7 +17,8 @@ export interface ProofContext {
 /**
  * A function that creates the rate limit proof for a message. The message already has its
  * timestamp, and must be sent within 18 s of that time. If the quota of proofs is exhausted, the
- * function should throw an error with a `waitUntilMs` property.
+ * function should throw an error whose `waitUntilMs` property is the time at which the quota
+ * resets, in milliseconds.
  */
 export interface RateLimitProver {
   (
@@ -26,11 +27,12 @@ export interface RateLimitProver {
     context?: ProofContext
   ): Uint8Array | Promise<Uint8Array>
   /**
-   * Does any slow preparation for a proof. It is called before each message gets its timestamp. If
-   * a prover has this method, new messages are passed to the prover one at a time.
+   * Does any slow work that is needed before a rate limit proof can be generated. It is called for
+   * each message, before the message gets its timestamp. If a prover has this method, new messages
+   * are passed to the prover one at a time.
    *
-   * @returns undefined if a proof can be generated now. If the quota is exhausted, returns
-   * `{ waitUntilMs }`: the time at which the quota resets, on the same clock as `nowMs`.
+   * @returns undefined if a proof can be generated now. If the quota of proofs is exhausted,
+   * returns `{ waitUntilMs }`: the time at which the quota resets, on the same clock as `nowMs`.
    */
   prepare?:
     | ((context: {

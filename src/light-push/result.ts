@@ -99,8 +99,11 @@ export interface PushResult extends Partial<PreparedMessage> {
    */
   readonly anchor?: string | undefined
   /**
-   * Whether a store node has the message. Only applies if you passed `confirm: 'stored'`. The value
-   * is `false` if every lookup came back empty, or `'unknown'` if a lookup failed or time ran out.
+   * Whether a store node has the message. Only applies if you passed `confirm: 'stored'`.
+   *
+   * - `true`: a lookup found the message.
+   * - `false`: every lookup came back empty.
+   * - `'unknown'`: the message wasn't found, but a lookup failed or time ran out.
    */
   readonly stored?: boolean | 'unknown' | undefined
   /**
@@ -114,11 +117,13 @@ export interface PushResult extends Partial<PreparedMessage> {
    * The reason why the message wasn't published: a timeout, an abort, no usable service node, a
    * timestamp that became too old for store nodes, or an error response.
    *
-   * A published message can have an error too. This happens if the push ended early, if the upload
-   * was so slow that store nodes may drop the message, or if a node reports that it won't store the
-   * message because of its timestamp (`ERR_NOT_STORED`).
+   * A published message can have an error too, in these cases:
    *
-   * The value is always an `Error`, unless you abort the push with another kind of reason.
+   * - The push was cut short, for example by a timeout or an abort.
+   * - Sending took so long that store nodes may drop the message.
+   * - A node reported that it won't store the message because of its timestamp (`ERR_NOT_STORED`).
+   *
+   * The value is always an `Error`, unless you abort the push with a reason that isn't an `Error`.
    */
   readonly error?: AbortSignal['reason']
   /** The likely cause of a rejection, if the service node's own description doesn't explain it. */

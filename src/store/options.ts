@@ -145,13 +145,14 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    * Where to start following. If omitted or `null`, defaults to `criteria.timeStart`, or to the
    * current time if that isn't set.
    *
-   * - After a cursor, a message or a time, `follow` delivers the same messages that
-   *   {@link StoreClient.page} would return.
-   * - After a page, it delivers every message from `page.start` onwards that isn't already in the
-   *   page. A message that arrives later but sorts before `page.start` is skipped, because it
-   *   belongs to the previous page.
-   * - After the oldest page, it starts at the beginning of that page's time range, so no such
-   *   message is skipped. On a page read without a codec, this starting point is `page.beginning`.
+   * - If you pass a cursor, a message or a time, `follow` delivers the same messages that
+   *   {@link StoreClient.page} would return for that `after` value.
+   * - If you pass a page, `follow` delivers every message from `page.start` onwards that isn't
+   *   already in the page. A message that arrives late and sorts before `page.start` is skipped,
+   *   because it belongs to the previous page.
+   * - If you pass the oldest page, `follow` starts at the beginning of the time range that you
+   *   queried, so it also delivers late messages that sort before the page's first message. For a
+   *   page read without a codec, this starting point is `page.beginning`.
    */
   readonly after?: FollowStart | null | undefined
   /**
@@ -188,13 +189,15 @@ export interface LookupOptions extends StoreCallOptions {
   /** The peer ids of the store nodes to skip. */
   readonly exceptPeerIds?: readonly string[] | undefined
   /**
-   * The criteria to search with if no store node supports lookups by hash. Specify both content
-   * topics and a time range.
+   * Where to look for the messages. This option has two effects:
    *
-   * The call is also limited to the shards of these topics, so it doesn't need store nodes for any
-   * other shard. You don't have to specify topics for this purpose if you pass the original
-   * `messageHash` array that `push` returned (not a copy): the call is then limited to that
-   * message's shard automatically.
+   * - If no store node supports lookups by hash, the messages are searched for with these criteria
+   *   instead. For this, specify both content topics and a time range.
+   * - The call is limited to the shards of these content topics, so it doesn't need store nodes for
+   *   any other shard.
+   *
+   * If you look up the original `messageHash` array that `push` returned (not a copy), the call is
+   * limited to that message's shard even without this option.
    */
   readonly within?: StoreCriteria | undefined
   /** The shard of the messages, for a caller that wants no search. @internal */

@@ -16,8 +16,8 @@ export interface TopicRange {
 
 /**
  * The messages to remove: either the messages on a content topic, or individual messages. You can
- * specify a message by its `anchor`, by a URL that contains the anchor, or by its hash (as bytes or
- * a hex string).
+ * specify a message by its `anchor` (the cursor that apps use to link to it), by a URL that
+ * contains the anchor, or by its hash (as bytes or a hex string).
  */
 export type RemoveTarget = TopicRange | string | Uint8Array | readonly (string | Uint8Array)[]
 

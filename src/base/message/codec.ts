@@ -44,8 +44,10 @@ export interface DecodedContent<T> {
   /** The author's public key, if the message is signed. */
   readonly signer?: Uint8Array | undefined
   /**
-   * When the message was written, in nanoseconds since the Unix epoch. Only set if the payload
-   * records this time in such a way that someone who replays the message can't change it.
+   * When the message was written, in nanoseconds since the Unix epoch. Only set if the time is
+   * recorded in the payload and protected against tampering, so that someone who replays the
+   * message can't change it. For example, the `encrypted` codec stores the time inside the
+   * encrypted payload.
    */
   readonly writtenAt?: bigint | undefined
   /**
@@ -108,10 +110,12 @@ export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, I
  * Creates a codec that encodes data as JSON. Data nested more than 1,000 levels deep is rejected,
  * both when encoding and when decoding.
  *
- * When you send a message, `isValid` may also be called with your original data, before it is
- * converted to JSON. If validation fails, this shows whether the conversion was the cause. In other
- * cases, it gives `isValid` a chance to remove fields or convert a `Date`. Any changes that
- * `isValid` makes are included in the message.
+ * When you send a message, `isValid` checks your data as readers will see it, after conversion to
+ * JSON and back. It may also be called with your original data, for two reasons:
+ *
+ * - If validation fails, to find out whether the conversion caused the failure.
+ * - To let `isValid` modify the data, for example by removing fields or converting a `Date`. Any
+ *   changes that it makes are included in the message.
  *
  * @param isValid - checks that a value is a valid message for your app, since anyone can publish
  * anything on a topic. Even on the sender's side, it must accept the value after JSON conversion,

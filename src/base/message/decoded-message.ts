@@ -54,9 +54,9 @@ export interface Skipped {
    */
   readonly undecodable: number
   /**
-   * The first error that caused a message to be skipped. Messages that were meant for someone else
-   * don't count. If the decryption key is wrong, the code is `ERR_DECRYPTION`. An error that has no
-   * code of its own is reported as `ERR_INVALID_MESSAGE`.
+   * The first decoding error among the skipped messages. Errors from messages that were meant for
+   * someone else are not reported here. If the decryption key is wrong, the code is
+   * `ERR_DECRYPTION`. An error that has no code of its own is reported as `ERR_INVALID_MESSAGE`.
    */
   readonly error?: { readonly code: string; readonly message: string } | undefined
 }

@@ -3,9 +3,9 @@ import type { DecodedMessage } from './decoded-message.ts'
 import { compareMessages, type SortKey } from './order.ts'
 
 /**
- * A comparator that sorts messages in history order, oldest first. It accepts messages that were
- * read with or without a codec. Unlike sorting by `time`, it also orders messages that were sent in
- * the same millisecond.
+ * A comparator that sorts messages in the same order as a history query: oldest first, by timestamp
+ * and then by message hash. It accepts messages that were read with or without a codec. Unlike
+ * sorting by `time`, it also orders messages that were sent in the same millisecond.
  *
  * @example
  * ```ts

@@ -43,9 +43,9 @@ export interface Identity {
    */
   readonly replayId: string
   /**
-   * The second id of a message that is encrypted with a public key. Anyone can turn such a message
-   * into a different payload that decrypts to the same content, so readers may know the message by
-   * either id.
+   * An alternative id for a message that is encrypted with a public key. The payload of such a
+   * message has two forms that decrypt to the same content, and anyone can convert one into the
+   * other. Each form has its own id, so readers may know the message by either.
    */
   readonly alias?: string | undefined
   /**
@@ -54,9 +54,11 @@ export interface Identity {
    */
   readonly isOwn: boolean
   /**
-   * When the message was written, in nanoseconds, or 0 if the message's id isn't derived from that
-   * time. For example, it is 0 for an encrypted message, whose id depends on neither `meta` nor the
-   * timestamp.
+   * When the message was written, in nanoseconds.
+   *
+   * The time is only reported if the message's id is derived from it, so that it can't be changed
+   * without changing the id. Otherwise, the value is 0. For example, it is 0 for an encrypted
+   * message, whose id depends on neither the `meta` field nor the timestamp.
    */
   readonly writtenAt: bigint
 }

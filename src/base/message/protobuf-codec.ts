@@ -34,14 +34,14 @@ export function protobuf<T = Record<string, any>, Input = T>(
 ): Codec<T, Input>
 /**
  * Creates a codec from a protobufjs, protons or ts-proto message type, or from any other object
- * that encodes to and decodes from bytes. The payload is exactly what the type encodes. Readers
- * skip messages that are encrypted or fail to decode.
+ * that encodes to and decodes from bytes. The payload is exactly what the type encodes. When you
+ * read with this codec, messages that are encrypted or fail to decode are skipped.
  *
  * If the type's `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with the original error as
  * its `cause`.
  *
- * With protobufjs, your data can contain a `bigint` or an enum value's name. If you put a `Date` in
- * a field that can't hold one, sending throws `ERR_INVALID_ARGUMENT`.
+ * With protobufjs, you can pass `bigint` values, and you can specify enum values by name. If you
+ * put a `Date` in a field that can't hold one, sending throws `ERR_INVALID_ARGUMENT`.
  *
  * @throws an {@link InvalidArgumentError} if the type has no `encode` or `decode` method
  */

@@ -15,15 +15,16 @@ import type { ManagedServicePeers } from './service-peers.ts'
 
 /**
  * Creates the {@link ServicePeers} object that clients send their requests through, on top of a
- * libp2p instance that you create and manage yourself. Call it before the first dial, because it
+ * libp2p instance that you create and manage yourself. Call this function before the first dial: it
  * registers the handler for Waku's metadata protocol, and the reference node (logos-delivery)
  * disconnects clients that don't have one.
  *
- * It can use any of the instance's transports, but prefers WebSockets and never uses relayed
- * connections.
+ * The returned object can use any of your libp2p instance's transports, but prefers WebSockets and
+ * never uses relayed connections.
  *
- * In browsers, libp2p's default connection gater blocks loopback and plain `ws://` addresses. The
- * returned object checks addresses itself, so your gater can allow all of them.
+ * In browsers, libp2p's default connection gater blocks loopback and plain `ws://` addresses. You
+ * can replace it with a gater that allows every address, because the returned object does its own
+ * address checks.
  *
  * @throws an {@link InvalidArgumentError} if the options are invalid or conflict with each other
  * @throws an {@link UnsupportedError} if the libp2p version is older than 3.0

@@ -73,10 +73,11 @@ export interface ServicePeersOptions extends NetworkOptions {
    */
   readonly nodeStorage?: NodeStorage | undefined
   /**
-   * Whether to allow addresses on private networks. Loopback addresses are always allowed.
+   * Whether to allow service node addresses on private networks. Loopback addresses are always
+   * allowed.
    *
-   * If you use your own libp2p instance, an address without a host, such as a `/dnsaddr` address,
-   * counts as private.
+   * If you use your own libp2p instance, an address that doesn't name its host directly, such as a
+   * `/dnsaddr` address, counts as private because it could lead anywhere.
    *
    * @default false
    */

@@ -49,8 +49,9 @@ export interface ServicePeer {
    */
   readonly dropError?: Error | undefined
   /**
-   * Checks whether this service node has ever been known by the given peer id or address. If this
-   * method is absent, callers compare the value with the node's `peerId` property instead.
+   * Checks whether the given peer id or address identifies this service node, or did so in the
+   * past. This method is optional: without it, the library only compares the value with the node's
+   * `peerId` property.
    */
   hasId?(peerId: string): boolean
 }
@@ -61,11 +62,12 @@ export function hasId(peer: ServicePeer, peerId: string): boolean {
 }
 
 /**
- * How far a request has progressed.
+ * How far a request to a service node has progressed.
  *
- * - `not-sent`: the service node hasn't read any of the request.
- * - `sent`: bytes have been written, but the node might not read them.
- * - `accepted`: the node has agreed to read the request.
+ * - `not-sent`: the node hasn't read any of the request.
+ * - `sent`: bytes of the request have been written, but the node might not read them.
+ * - `accepted`: the node has accepted the request's protocol, and so has agreed to read the
+ *   request.
  */
 export type DeliveryState = 'not-sent' | 'sent' | 'accepted'
 
@@ -162,11 +164,13 @@ export interface ServicePeers extends DeprecatedServicePeers {
   network(signal: AbortSignal): Promise<NetworkConfig>
   /**
    * Waits until a service node is connected, or until it is clear that none can be reached. It
-   * keeps waiting while the device is offline. Call it before {@link ServicePeers.candidates}, so
-   * that an unresponsive node doesn't delay the request.
+   * keeps waiting while the device is offline.
+   *
+   * Call it before you pick a node from {@link ServicePeers.candidates}, which lists connected
+   * nodes first. That way, an unresponsive node doesn't delay your request.
    *
    * @param protocols - the protocols that you need. If no connected node supports any of them, the
-   * network's `discovery` sources are searched for one that does
+   * network's `discovery` sources are searched for a node that does
    * @throws a {@link ClosedError} if this `ServicePeers` instance is closed
    * @throws the signal's reason if the call is aborted
    */
@@ -212,10 +216,12 @@ export interface ServicePeers extends DeprecatedServicePeers {
    * Opens a stream for a protocol that exchanges more than one request and response, dialing the
    * service node first if necessary.
    *
+   * If you pass a single protocol, the first write may be sent along with the protocol negotiation.
+   * You may therefore get a stream even though the node doesn't support the protocol. In that case,
+   * the stream is reset with an `UnsupportedProtocolError`.
+   *
    * @param signal - aborts opening the stream. It has no effect once the stream is open
-   * @returns the stream. If you pass a single protocol, the first write may be sent along with the
-   * protocol negotiation. A node that doesn't support the protocol then resets the stream with an
-   * `UnsupportedProtocolError`.
+   * @returns the stream
    * @throws the same errors as {@link ServicePeers.request}
    */
   openStream?(peer: ServicePeer, protocols: readonly string[], signal: AbortSignal): Promise<Stream>
@@ -273,8 +279,10 @@ export interface RequestQueue {
   readonly running: number
   /**
    * The number of queued requests. At most 4096 can be queued, and further requests reject with a
-   * {@link LimitExceededError}. This count includes only the oldest 16 of the pushes that are still
-   * waiting for their first attempt.
+   * {@link LimitExceededError}.
+   *
+   * During a burst of pushes, more may be waiting than this number shows. If more than 16 pushes
+   * are waiting for their first attempt, only the oldest 16 are counted.
    */
   readonly waiting: number
 }

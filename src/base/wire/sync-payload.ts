@@ -12,8 +12,9 @@ export interface SyncId {
  * The bounds of a range of message ids. The range starts at the timestamp `lower` with an all-zero
  * hash (inclusive), and ends at the timestamp `upper` with the hash `upperHash` (exclusive).
  *
- * Only the upper bound's hash is ever encoded, and only if the two timestamps are equal. This
- * library never sends a range with equal timestamps, except in reply to such a range from a peer.
+ * The wire format never includes a hash for the lower bound, and includes `upperHash` only if
+ * `lower` equals `upper`. This library never sends a range with equal timestamps, except in reply
+ * to such a range from a peer.
  */
 export interface RangeBounds {
   readonly lower: bigint
@@ -62,11 +63,12 @@ export interface TopicScope {
 }
 
 /**
- * The shards that a sync session covers. `layout` selects the wire format of the payload:
+ * The shards that a sync session covers. `layout` selects the wire format of the session's
+ * reconciliation payloads (see {@link SyncPayload}):
  *
- * - `spec`: the format defined by WAKU-SYNC, which logos-delivery has used since v0.40. The first
- *   range starts at time 0, and a payload without ranges contains only the cluster id and the
- *   shards.
+ * - `spec`: the format defined by WAKU-SYNC, which logos-delivery has used since v0.40. On the
+ *   wire, a payload's first time range starts at time 0. A payload without ranges contains only the
+ *   cluster id and the shards.
  * - `shards`: the format that logos-delivery used before v0.37.
  */
 export interface ShardScope {

@@ -44,9 +44,9 @@ const SLASH = 0x2f
 /**
  * Encodes a message as a Waku Sync transfer frame.
  *
- * @param isSpecLayout - whether to write the message in field 1 and the pubsub topic in field 2, as
- * WAKU-SYNC specifies and logos-delivery has done since v0.40. Defaults to false, which writes them
- * the other way round, as older releases expect.
+ * @param isSpecLayout - whether to write the message in field 1 and the pubsub topic in field 2.
+ * This is the order that WAKU-SYNC specifies, and logos-delivery uses it from v0.40 on. Defaults to
+ * false, which swaps the two fields, as older logos-delivery releases expect.
  * @throws a {@link LimitExceededError} if the frame exceeds `maxBytes`
  */
 export function encodeTransfer(
@@ -66,8 +66,9 @@ export function encodeTransfer(
 /**
  * Decodes a Waku Sync transfer frame.
  *
- * The two fields can be in either order. The field that starts with a slash is taken to be the
- * pubsub topic, because an encoded message never starts with that byte.
+ * A frame has two fields, the pubsub topic and the message, which can be in either order. The field
+ * that starts with a slash is taken to be the pubsub topic, because an encoded message never starts
+ * with that byte.
  *
  * @throws an {@link InvalidMessageError} if the frame is malformed, or if the topic or message is
  * missing

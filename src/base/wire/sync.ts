@@ -39,8 +39,8 @@ const LAYOUTS: readonly Layout[] = ['topics', 'spec', 'shards']
 /**
  * Encodes a Waku Sync reconciliation payload.
  *
- * The reference node (logos-delivery) cannot read a payload that ends with a timestamp before 1972,
- * because it expects at least nine bytes at that position.
+ * The reference node (logos-delivery) cannot read a payload that ends with a timestamp before 1972.
+ * Such a timestamp is encoded in fewer than nine bytes, and the node expects at least nine.
  *
  * @throws an {@link InvalidArgumentError} if the ranges are not contiguous and ascending, if an
  * item is out of order or outside its range, or if a timestamp, hash or topic is invalid

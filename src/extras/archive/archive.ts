@@ -74,9 +74,9 @@ export interface Coverage {
    */
   readonly since: bigint
   /**
-   * The time ranges that have been compared with a store node. For each range, the archive has
-   * every message that the store node had at the time of the query. The ranges are sorted and don't
-   * overlap.
+   * The time ranges in which the archive has been compared with a store node's history. Within each
+   * range, the archive has every message that the store node had when it was queried. The ranges
+   * are sorted and don't overlap.
    */
   readonly compared: readonly TimeRange[]
   /**

@@ -17,7 +17,9 @@ export interface Receipt extends ArchiveKey {
   readonly id: string
   /**
    * Additional ids under which {@link ChannelArchive.findReceipts} finds this record. For example,
-   * a message that was encrypted for a public key has two ids, and readers may know it by either.
+   * a message that was encrypted for a public key has a second id, because anyone can turn it into
+   * a different payload that decrypts to the same content. Readers may know the message by either
+   * id.
    */
   readonly names?: readonly string[] | undefined
   /** The size of the payload, in bytes. */
@@ -48,8 +50,9 @@ export interface Receipt extends ArchiveKey {
    */
   readonly refusedBy?: readonly string[] | undefined
   /**
-   * True if the message's timestamp is not the one that its author set, because a channel replaced
-   * an impossible timestamp with the arrival time. Such a message has an `originalHash`.
+   * True if a channel replaced the message's timestamp with its arrival time, because the timestamp
+   * that the author set was too far from the local clock. Such a message has an `originalHash`,
+   * which is its hash on the network.
    */
   readonly isRedated?: boolean | undefined
   /**
@@ -65,8 +68,8 @@ export interface Receipt extends ArchiveKey {
    *
    * - The user removed the message (see {@link Receipt.isRemoved}).
    * - The message was evicted because it failed to decode.
-   * - Its time range is still being checked for messages that a consumer may have missed (see
-   *   {@link Channel.consume}).
+   * - The message's timestamp is in a time range that is still being compared with store nodes, to
+   *   find messages that a consumer may have missed (see {@link Channel.consume}).
    */
   readonly isDropped?: boolean | undefined
   /**
@@ -84,9 +87,9 @@ export interface Receipt extends ArchiveKey {
 }
 
 /**
- * Functions that update an archive's marks (small values saved under a key), indexed by key. Each
- * function receives the mark's current value and returns the new one. A function may be called
- * twice.
+ * Functions that update an archive's marks, which are small values that the archive saves by key.
+ * Each property name is the key of a mark, and its function receives that mark's current value and
+ * returns the new one. A function may be called twice, so avoid side effects.
  */
 export type MarkUpdates = Readonly<Record<string, (mark: unknown) => unknown>>
 
@@ -127,15 +130,19 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
   /** Returns the highest {@link Receipt.seq} ever assigned on a topic, or 0 if there is none. */
   lastSeq(contentTopic: string): Promise<number>
   /**
-   * Updates the given receipts (records of a message's arrival) in a single transaction. In the
-   * same transaction, `updateCoverage` is applied to every {@link Coverage} record, and `marks`
-   * updates the values that are saved under its keys.
+   * Updates the given receipts (records of a message's arrival) in a single transaction.
    *
    * If `update` adds `prunedAtMs` to a receipt, the corresponding message is removed. If it adds
    * `erased`, the message's payload is removed.
    *
    * @param update - a function that receives the currently stored receipt and returns the new one.
-   * It can return undefined to delete the receipt of a removed message.
+   * If the receipt's message has been removed, the function can return undefined to delete the
+   * receipt too.
+   * @param updateCoverage - a function that updates every {@link Coverage} record (which parts of
+   * the history the archive contains) in the same transaction
+   * @param marks - functions that update the archive's marks (small values saved under a key) in
+   * the same transaction, indexed by key. Each function receives the mark's current value and
+   * returns the new one.
    */
   updateReceipts(
     receipts: readonly Pick<Receipt, 'contentTopic' | 'seq'>[],
@@ -165,14 +172,18 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
 /** Options for opening a {@link ChannelArchive}. */
 export interface ChannelArchiveInit {
   /**
-   * Returns a short string that is the same for all copies of a message. The string is persisted,
-   * so it is part of the storage format. This function must not throw.
+   * Returns a short id for a message. All copies of the message, such as one that was resent with a
+   * new timestamp, must get the same id. The id is persisted, so it is part of the storage format.
+   * This function must not throw.
    */
   readonly identify: (message: StoredMessage) => string
   /**
-   * Called with an error and the kind of loss when the database is lost. If the loss is `cleared`,
-   * the archive keeps working but is empty. After any other kind of loss, every call to the archive
-   * rejects with that error.
+   * Called with an error and the cause when the archive's database is lost.
+   *
+   * - `cleared`: the user or the browser cleared the database. The archive keeps working but is
+   *   empty.
+   * - `deleted` or `upgraded`: a script deleted the database, or a newer version of the app
+   *   upgraded it. From then on, every call to the archive rejects with the error.
    */
   readonly onLost?: DatabaseOptions['onLost']
 }

@@ -92,31 +92,37 @@ export interface ChannelOptions<T, Input = T> {
    */
   readonly codec: Codec<T, Input>
   /**
-   * Creates the light node that the channel uses. The channel calls this function in the leader
-   * tab, which holds the connection for all tabs, and retries after a delay if it fails. If the
-   * leader tab has had no connection for ten seconds, the other tabs call `connect` too, and a tab
-   * whose light node connects takes over.
+   * Creates the light node that the channel uses.
    *
-   * The channel also calls `connect` if the service nodes reject the light node's peer id. If the
-   * new light node is rejected too, the channel makes up to three calls, and tries again after each
-   * `synced` call, reconnection, newly rejected topic or new non-ephemeral message. If that doesn't
-   * help in the leader tab, the other tabs call `connect` in turn. The new light node replaces the
-   * old one if the service nodes accept it, or if it has the same peer id. Otherwise both stay
-   * open, so you can keep using the light node that `connect` returned most recently. Let the
-   * channel close the older one.
+   * One browser tab, the leader, holds the connection for all tabs. The channel calls `connect` in
+   * that tab, and retries after a delay if the call fails. If the leader has had no connection for
+   * ten seconds, the other tabs call `connect` too, and a tab whose light node connects becomes the
+   * new leader.
    *
    * **If `connect` throws, it must close any light node that it has just created.** The channel
-   * never receives that light node, and keeps calling a throwing `connect` for as long as read
-   * access is denied, so each call would leak a connection.
+   * never receives that light node, so it can't close it. It also keeps retrying a `connect` that
+   * throws for as long as read access is denied, so each call would leak a connection.
    *
-   * You can return the same light node for several storages. The last storage to stop using the
-   * light node closes it. This also happens when another tab takes over the connection from a
-   * frozen tab. After that, `connect` must create a new light node.
+   * The channel also calls `connect` to get a new light node if the service nodes reject the
+   * current one's peer id:
    *
-   * A tab that is not the leader closes its light node once an outage is over, or if the leader tab
-   * has the same peer id. The first time this happens, the tab calls `connect` once more. If that
-   * returns the same light node, the node stays open until the storage's last channel in that tab
-   * is closed.
+   * - If the new light node is rejected too, the channel calls `connect` up to three times. After
+   *   that, it tries again whenever you call {@link Channel.synced}, the light node reconnects,
+   *   another topic is rejected, or you send a message that is not ephemeral.
+   * - If these calls don't help in the leader tab, the other tabs call `connect` in turn.
+   * - The new light node replaces the old one if the service nodes accept it, or if both have the
+   *   same peer id. Otherwise both stay open, so your app can keep using the light node that
+   *   `connect` returned most recently. Let the channel close the older one.
+   *
+   * Channels with different `storage` options can share a light node: `connect` may return the same
+   * one for all of them. The light node is closed when the last of these storages stops using it,
+   * which also happens if its tab is frozen and another tab takes over the connection. After that,
+   * `connect` must create a new light node.
+   *
+   * A tab that is not the leader closes its light node once the outage that it was created for is
+   * over, or if the leader has the same peer id. Before doing so for the first time, the tab calls
+   * `connect` once more, to check whether your app reuses a single light node. If `connect` returns
+   * the same one, it stays open until the tab's last channel with that `storage` is closed.
    */
   readonly connect: () => Promise<LightNode>
   /**
@@ -127,23 +133,25 @@ export interface ChannelOptions<T, Input = T> {
    * Channels with the same storage name share their messages, connection and settings. Use a
    * different name for each network and account.
    *
-   * The IndexedDB database with this name holds the messages, along with a secret that is used to
-   * tag your own messages. Other people cannot use these tags to tell which messages come from the
-   * same browser. Unsent messages are kept in a second database, `{name}/outbox`.
+   * The IndexedDB database with this name holds the messages and a secret. The channel uses the
+   * secret to tag the messages that you send, so that it can recognise them as yours. Other people
+   * cannot use these tags to tell which messages come from the same browser. Unsent messages are
+   * kept in a second database, `{name}/outbox`.
    *
-   * Tabs normally coordinate through Web Locks, which are not available on pages served over plain
-   * HTTP. On such pages, connecting takes a second longer. Also, if a tab is blocked for several
-   * seconds while running {@link Channel.consume}, another tab may take over and handle the current
-   * message again.
+   * Tabs that share a storage normally coordinate through Web Locks, which are not available on
+   * pages served over plain HTTP. On such pages, connecting takes a second longer. Also, if a tab
+   * is blocked for several seconds while running {@link Channel.consume}, another tab may take over
+   * and handle the current message again.
    */
   readonly storage?: string | ChannelStorage | undefined
   /**
-   * Your public key, in compressed or uncompressed form. Messages with this `signer` count as your
-   * own, even if they were sent from your other devices. This also applies to messages that are
-   * already saved, and to consumers and `onEphemeral`. Each device still keeps its own unread
-   * count.
+   * Your public key, in compressed or uncompressed form. Messages whose `signer` is this key count
+   * as your own (`isOwn`), even if they were sent from your other devices. This includes messages
+   * that are already saved, and those passed to consumers and `onEphemeral`. Each device still
+   * keeps its own unread count.
    *
-   * By default, only messages sent from this storage count as your own.
+   * By default, a message only counts as your own if it was sent by a channel that uses the same
+   * `storage`.
    */
   readonly ownSigner?: Uint8Array | undefined
   /**
@@ -151,19 +159,21 @@ export interface ChannelOptions<T, Input = T> {
    * edit. Return nothing for a regular post. If the function throws, the message is treated as
    * undecodable. By default, every message is a post.
    *
-   * A message with a target appears in the target's `related` array instead of in `messages`. It
-   * never counts as unread or towards `pageSize`. Consumers and `for await` loops receive it like
-   * any other message.
+   * A message with a target is called a related message, and appears in the target's `related`
+   * array instead of in `messages`. It never counts as unread or towards `pageSize`. Consumers and
+   * `for await` loops receive it like any other message.
    *
-   * A page ends early once it has 2,000 related messages or 1,000 KiB of them, and `loadOlder`
-   * continues from there. For pages of more than 50 posts, both limits grow proportionally.
-   * Messages with the same timestamp are always loaded together.
+   * A page ends early once its related messages reach 2,000 in number or 1,000 KiB in size, and
+   * `loadOlder` continues from there. For pages of more than 50 posts, both limits grow
+   * proportionally. Messages with the same timestamp are always loaded together.
    *
-   * Each message keeps up to 1,000 related messages. In total, related messages can take up
-   * `maxListBytes` of memory, with each counting as at least 512 bytes. Beyond these limits, the
-   * channel first drops related messages whose target is not in `messages`, then those from anyone
-   * other than the user and the target's author, and then the rest. Within each group, the oldest
-   * are dropped first.
+   * The channel keeps up to 1,000 related messages per target. All related messages together can
+   * take up `maxListBytes` of memory, with each counting as at least 512 bytes. If either limit is
+   * exceeded, the channel drops related messages in this order, oldest first within each group:
+   *
+   * - Those whose target is not in `messages`.
+   * - Those sent by anyone other than the current user and the target's author.
+   * - All the rest.
    */
   readonly about?: About<T> | undefined
   /**
@@ -172,10 +182,12 @@ export interface ChannelOptions<T, Input = T> {
    */
   readonly deletion?: Deletion<T> | undefined
   /**
-   * A page of messages to show while the channel loads. Pass the topic's newest page, as returned
-   * by `store.page` with the same codec, for example on your server. Its messages are listed
-   * immediately, and stay until the channel has loaded them itself or has found that the store
-   * nodes don't have them. Messages from other topics are ignored.
+   * A page of messages to show while the channel loads. Pass the topic's newest page, which you can
+   * fetch (on your server, for example) by calling `store.page` with the same codec as the channel.
+   *
+   * The page's messages are listed immediately. They stay in the list until the channel replaces
+   * them with its own copies, or finds that the store nodes don't have them. Messages from other
+   * topics are ignored.
    *
    * The page is for display only. Its messages are not validated or saved, never count as unread,
    * and are not delivered to consumers or `for await` loops.
@@ -218,28 +230,33 @@ export interface ChannelOptions<T, Input = T> {
    */
   readonly maxListBytes?: number | undefined
   /**
-   * The maximum size of a single message, in bytes. Defaults to 149 KiB until the `connect`
-   * callback has returned, and to the network's limit after that.
+   * The maximum size of a single message, in bytes. Defaults to the network's limit. That limit
+   * isn't known until the `connect` callback has returned, so the default is 149 KiB until then.
    *
-   * To use messages larger than 149 KiB, both senders and readers must set this option, unless
-   * their light node has `network.maxMessageBytes` set. This option cannot raise the limit above
-   * `network.maxMessageBytes`.
+   * To use messages larger than 149 KiB, both senders and readers must set either this option or
+   * `network.maxMessageBytes` on their light node. If both are set, this option cannot raise the
+   * limit above `network.maxMessageBytes`.
    */
   readonly maxMessageBytes?: number | undefined
   /**
    * The maximum total size of the messages to keep in the storage, in bytes, across all of its
    * channels. By default, there is no limit.
    *
-   * On top of this limit, consumers and channels with `history: 'all'` share an extra allowance of
-   * `maxBytes`, clamped to between 64 MiB and 1 GiB. Undecodable messages don't count towards that
-   * allowance: they have a separate one of at most `maxBytes`.
+   * The storage can exceed this limit to keep two kinds of message:
+   *
+   * - Messages that a consumer (see {@link Channel.consume}) has yet to handle, or that a channel
+   *   with `history: 'all'` needs. Together, these may use another `maxBytes` of space, but this
+   *   allowance is never less than 64 MiB or more than 1 GiB.
+   * - Messages that could not be decoded. These have a separate allowance of at most `maxBytes`.
    */
   readonly maxBytes?: number | undefined
   /**
-   * The maximum number of messages to keep in the storage, across all of its channels. This also
-   * limits the length of {@link Channel.messages}, unless `pageSize`, `history: 'all'` or
-   * `loadOlder` asks for more. The storage's limits are enforced periodically, so a full storage
-   * may grow by 5% between checks.
+   * The maximum number of messages to keep in the channel's `storage`, counted across all channels
+   * that share it. The storage's limits are only enforced periodically, so it may exceed them by 5%
+   * between checks.
+   *
+   * This option also limits the length of {@link Channel.messages}, unless you ask for more
+   * messages with `pageSize`, `history: 'all'` or `loadOlder`.
    *
    * @default 10000
    */

@@ -28,47 +28,56 @@ export interface ChannelStatus {
    * but you need to call `loadOlder` in two cases:
    *
    * - The gap contains more messages than the channel can keep.
-   * - The gap lies between an old unsent message and the newest page.
+   * - `messages` includes an unsent message that is older than the newest page of history, and the
+   *   gap lies between the two.
    */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
   /**
    * How far this device's clock is ahead of the network, in milliseconds (negative if it is
-   * behind). Only set if the clock is off by at least 2 seconds. A skew of 10 to 25 seconds is
-   * reported as 10 seconds, because anyone could fake a skew that small.
+   * behind). Only set if the clock is off by at least 2 seconds.
    *
-   * The channel corrects the timestamps of your messages accordingly. If a message with a corrected
-   * timestamp is not stored, the next attempt uses the device's uncorrected clock.
+   * The channel corrects the timestamps of your messages by this amount. If a message with a
+   * corrected timestamp doesn't get stored, the channel uses the device's uncorrected clock for the
+   * next attempt.
+   *
+   * Anyone can fake a skew of up to 25 seconds. A skew between 10 and 25 seconds is therefore
+   * reported as 10 seconds, so that your messages are stored whether the skew is real or not.
    */
   readonly clockSkewMs: number | undefined
   /**
    * The number of messages from other users that have arrived since {@link Channel.markRead} was
-   * last called in any tab. Related messages, such as reactions, don't count. Late messages do, as
-   * do messages that only a newer version of your app was able to decode. On a first visit, the
-   * fetched messages count as unread: up to a few hundred from the last six hours.
+   * last called in any tab. Related messages, such as reactions, don't count. Messages that arrive
+   * late do count, as do messages that couldn't be decoded until your app was updated. On a first
+   * visit, the messages that the channel fetches count as unread (up to a few hundred, from the
+   * last six hours).
    *
-   * After you upgrade the library or change the channel's options, the messages may have to be
-   * recounted. If there are more than a hundred, `openChannel` doesn't wait for the recount.
-   * Instead, the count grows in the background, and {@link Channel.synced} waits for it to finish.
-   * Messages that were evicted from a full storage before the recount are not counted until
-   * `loadOlder` fetches them again.
+   * After you upgrade the library or change the channel's options, the channel may have to recount
+   * its messages. If there are more than a hundred to recount, `openChannel` resolves without
+   * waiting, and the count grows in the background. {@link Channel.synced} does wait for the
+   * recount. Messages that had already been evicted because the storage was full are left out of
+   * the count until `loadOlder` fetches them again.
    *
-   * A message that its author has deleted stops counting once it is erased. However, it still
-   * counts until the next `markRead` if it was evicted from a full storage before the deletion
-   * arrived, or if it arrived before the last `markRead` but could only be decoded afterwards.
+   * When an author deletes a message, it stops counting once the channel has erased it from
+   * storage. In two cases, a deleted message keeps counting until the next `markRead`:
    *
-   * If more than 1,000 messages have arrived since the last `markRead`, or more than 50 of them
-   * have been deleted, a newly opened channel subtracts the deleted messages in the background.
-   * Neither `openChannel` nor `synced` waits for this, so the count is too high at first.
+   * - It was evicted from a full storage before the deletion arrived.
+   * - It arrived before the last `markRead`, but couldn't be decoded until after that call.
+   *
+   * The count can also be too high just after the channel opens, because deleted messages are
+   * sometimes subtracted in the background. This happens if more than 1,000 messages have arrived
+   * since the last `markRead`, or if more than 50 of the messages since then have been deleted.
+   * Neither `openChannel` nor `synced` waits for the count to be corrected.
    */
   readonly unread: number
   /** The number of messages that the codec could not decode. They are left out of `messages`. */
   readonly undecodable: number
   /**
-   * The current problem with the storage or the connection, or the reason why none of the messages
-   * from other users could be decoded. It is cleared once the problem is resolved.
+   * The channel's current error, if any. It describes a problem with the storage or the connection,
+   * or explains why none of the messages from other users could be decoded. It is cleared once the
+   * problem is resolved.
    *
-   * A {@link NotStoredError} means that the storage had to drop some failed messages. See
-   * {@link Channel.flush}.
+   * A {@link NotStoredError} means that some of your messages failed to send and were then dropped
+   * because the outbox was full. See {@link Channel.flush}.
    */
   readonly error: Error | undefined
 }
@@ -128,8 +137,10 @@ export interface ConsumeOptions {
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * Skips messages sent before this time. This option only takes effect the first time a consumer
-   * runs, and is ignored in later calls with the same name. By default, no messages are skipped.
+   * Skips messages sent before this time. By default, no messages are skipped.
+   *
+   * The value is saved the first time you call {@link Channel.consume} with a given consumer name.
+   * Later calls with that name use the saved value and ignore this option.
    */
   readonly since?: Date | undefined
 }
@@ -138,9 +149,10 @@ export interface ConsumeOptions {
  * A conversation on a content topic. A channel combines saved, missed and new messages in one list,
  * and sends messages reliably.
  *
- * Iterating over a channel with `for await` yields the messages that are sent from that point on,
- * until the channel is closed. If the loop falls behind by more messages than `messages` can hold,
- * it skips the oldest ones. To handle every message, use {@link Channel.consume}.
+ * Iterating over a channel with `for await` yields the messages that are sent after the loop
+ * starts, until the channel is closed. If the loop falls behind by more messages than the
+ * `messages` list can hold, it skips the oldest ones. To handle every message, use
+ * {@link Channel.consume}.
  */
 export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> {
   /**
@@ -165,14 +177,15 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Queues a message and sends it as soon as there is a connection. The data is encoded
    * immediately.
    *
-   * Each storage can queue up to 1,000 unsent messages or 16 MiB. If the queue is full, the call
+   * The queue holds up to 1,000 unsent messages or 16 MiB per storage. If it is full, the call
    * waits for space, and rejects if no message has left the queue for five seconds. Inside a
-   * consumer's handler, it keeps waiting instead of rejecting.
+   * handler passed to {@link Channel.consume}, it keeps waiting instead of rejecting.
    *
    * A message is saved before it is sent. If you call `send` in a `pagehide` listener, the page
    * usually closes before the save completes, and the message is lost.
    *
-   * If the call throws one of the errors below, nothing is sent, unless the message is ephemeral.
+   * If the call throws one of the errors below, the message is not sent. This guarantee doesn't
+   * apply to ephemeral messages.
    *
    * @returns the id of the message, once the message has been saved locally and added to `messages`
    * or, if it is ephemeral, once it has been published
@@ -186,12 +199,12 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    */
   send(data: Input, options?: SendOptions): Promise<string>
   /**
-   * Looks up a message by id, for example to show a quote. Searches `messages`, then the storage's
-   * index, and never queries a service node.
+   * Looks up a message by id, for example to show a quote. Searches {@link Channel.messages} first,
+   * and then the index of the messages in local storage. It never queries a service node.
    *
-   * To keep the result up to date, call `get` again whenever `messages` changes. Every related
-   * message, such as an edit, triggers such a change, even if the message it refers to is not in
-   * `messages`.
+   * To keep the result up to date, call `get` again whenever `messages` changes. This works even
+   * for a message that is not in `messages`, because `messages` also changes whenever an edit or
+   * any other related message arrives.
    *
    * @returns the message, or undefined if this device doesn't have it or cannot decode it.
    * {@link Channel.loadOlder} may fetch a missing message.
@@ -201,8 +214,10 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /**
    * When called without an argument, resends all of this channel's failed messages, oldest first.
-   * This includes reactions and deletions that are not in `messages`. It skips cancelled messages,
-   * and published messages that are only missing a store node's confirmation.
+   * This includes failed reactions and deletions, even if they don't appear in `messages`.
+   *
+   * Cancelled messages are not resent. Neither are messages that were published and whose only
+   * problem is that no store node has confirmed them.
    */
   retry(...none: string[]): Promise<void> // With an empty list of parameters, apps' mocks and wrappers would not compile.
   /**
@@ -211,17 +226,20 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    */
   retry(id: string): Promise<void>
   /**
-   * Stops sending a message, regardless of which tab is sending it. The message is only sent again
-   * if you call {@link Channel.retry}, which is not possible if `cancel` resolved with `cancelled`.
-   * Other messages are still sent, and {@link Channel.flush} no longer waits for this one.
+   * Stops sending a message, regardless of which tab is sending it. Other messages are still sent,
+   * and {@link Channel.flush} no longer waits for this one.
    *
-   * If you have unsent messages that target this message (see the `about` option), what happens to
-   * them depends on this message's progress:
+   * The message is not sent again unless you call {@link Channel.retry}. If `cancel` resolves with
+   * `cancelled`, the message is removed and can't be retried.
    *
-   * - If it has not been sent yet, they are dropped too, except for deletions.
-   * - If it may have been sent, only the edits are dropped. This requires the `deletion` option,
+   * You may have unsent messages that refer to this one, such as reactions, edits or deletions (see
+   * the `about` option). What happens to them depends on how far this message got:
+   *
+   * - If it has not been sent yet, the messages that refer to it are dropped too, except for
+   *   deletions.
+   * - If it may have been sent, only its edits are dropped. This requires the `deletion` option,
    *   without which the channel cannot tell which messages are edits.
-   * - If a service node has accepted it, the edits are still sent.
+   * - If a service node has accepted it, its edits are still sent.
    *
    * @throws an {@link InvalidArgumentError} if there is no message with this id
    * @throws a {@link StorageError} or {@link StorageFullError} if the storage fails or is full
@@ -233,13 +251,13 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * fetched again. If it is not in the storage yet, it is discarded when it arrives. Service nodes
    * and other readers keep their copies.
    *
-   * Your unsent messages that target this message (see the `about` option) are handled as described
-   * in {@link Channel.cancel}.
+   * If you have unsent messages that refer to this one, such as edits or reactions (see the `about`
+   * option), they are handled as described in {@link Channel.cancel}.
    *
-   * Even `remove` and `cancel` need to write data, so the storage reserves 256 KiB for them in case
-   * the disk fills up (32 KiB in SQLite, which also needs space for its log). Chromium is slow to
-   * reclaim the space of deleted records, so in that browser the reserve may only be enough for one
-   * message.
+   * `remove` and `cancel` have to write to the storage, so it reserves 256 KiB for them in case the
+   * disk fills up. An SQLite storage reserves 32 KiB, and also needs space for its log. Chromium is
+   * slow to reclaim the space of deleted records, so in that browser the reserve may only be enough
+   * to remove or cancel one message.
    *
    * If the call rejects, the message may not have been deleted.
    *
@@ -253,10 +271,11 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    *
    * Two kinds of earlier failure also make the call reject:
    *
-   * - Messages with the status `failed` or `unknown`. These are reported until you retry or cancel
+   * - Messages with the status `failed` or `unknown`. Every call rejects until you retry or cancel
    *   them.
-   * - Messages that the channel had to drop from its storage. These are reported until a call fails
-   *   solely because of them, and not after that.
+   * - Messages that the channel had to drop from its full outbox before they were known to be
+   *   stored. A call that has no other failure to report rejects one last time because of them.
+   *   Later calls ignore them.
    *
    * @throws a {@link NotStoredError} with the ids of the messages that failed or were not stored in
    * time
@@ -266,9 +285,11 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Waits until the channel has fetched the newest messages that the store nodes currently have.
    * With `history: 'all'`, waits for the entire history.
    *
-   * Calling this method also prompts the channel to reconnect, so call it after the user logs in.
-   * The channel retries a failed `connect` callback immediately. If the service nodes are rejecting
-   * the light node's peer id, the channel runs `connect` again too, in other tabs if necessary.
+   * Calling this method also prompts the channel to reconnect, so call it after the user logs in:
+   *
+   * - If the `connect` callback has failed, the channel retries it immediately.
+   * - If the service nodes are rejecting the light node's peer id, the channel calls `connect`
+   *   again. If necessary, the callback also runs in your app's other browser tabs.
    *
    * @throws a {@link TimeoutError} if `timeoutMs` elapses. Its `cause` is
    * {@link ChannelStatus.error}.
@@ -296,15 +317,16 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Only one call with a given name runs at a time, across all tabs, and any others wait for it to
    * end. A consumer pauses while its tab is frozen.
    *
-   * When the consumer is catching up, it holds back newer messages while older ones are being
-   * fetched, and while there is no connection. If the store nodes respond but deliver nothing for
-   * 150 seconds, it stops waiting and handles the newer messages. A message that reaches the
-   * service nodes late is also handled late. If the handler is slow, fetching pauses before the
+   * To keep messages in order, a consumer that is catching up holds back newer messages until the
+   * older ones have been fetched. It keeps waiting while there is no connection, but stops waiting
+   * if the store nodes respond without delivering anything for 150 seconds. A message that reaches
+   * the service nodes late is also handled late. If the handler is slow, fetching pauses before the
    * storage overflows.
    *
-   * When no other messages are waiting, each call to `consume` retries the messages that previously
-   * failed to decode, so that a new version of your app can handle them. The storage keeps the
-   * newest 1,000 such messages per topic, as long as they fit within `maxBytes`.
+   * Each call to `consume` retries the messages that previously failed to decode, so that a new
+   * version of your app can handle them. These retries only run when no other messages are waiting.
+   * The storage keeps the newest 1,000 undecodable messages per topic, as long as they fit within
+   * `maxBytes`.
    *
    * @throws any error that the handler throws. The next call starts with the same message.
    * @throws a {@link LimitExceededError} if messages were evicted before they were handled. The

@@ -59,11 +59,12 @@ export interface InboxKeys {
  * decoded. Each message is bound to its topic and to the time it was written, so a replay can't be
  * mistaken for a new message.
  *
- * Messages that cannot be decrypted count as `undecodable`. With {@link InboxKeys} or
- * {@link ConversationKeys}, messages that are meant for other key pairs don't set the channel's
- * `status.error`.
+ * Messages that cannot be decrypted are counted in the channel's `status.undecodable`. With
+ * {@link InboxKeys} or {@link ConversationKeys}, a message that is meant for another key pair is
+ * not reported as a problem in `status.error`.
  *
- * If you pass {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
+ * {@link InboxKeys} can only receive messages. If you use them, sending fails with an
+ * {@link UnsupportedError}.
  *
  * @throws an {@link InvalidArgumentError} if a key has an invalid length or format
  * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost

@@ -123,7 +123,8 @@ export async function sealEnvelope(
  *
  * @returns the payload, and the signer's public key if the message is signed
  * @throws a {@link DecryptionError} if the message is not encrypted, was encrypted with a different
- * key, or was altered or re-encrypted
+ * key, or was altered. It is also thrown on detecting that someone has re-encrypted signed content
+ * to pass it off as a new message.
  * @throws an {@link InvalidArgumentError} if a key has an invalid length or format
  * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost
  *

@@ -34,15 +34,16 @@ const NEW_PART_RETRIES = 5
  * audio, video and plain text. Any other file gets `application/octet-stream`, so that a blob URL
  * cannot run the sender's scripts in your page's origin.
  * @throws the same errors as {@link describeFile}, before making any network requests
- * @throws a {@link FileExpiredError} if every store node has responded and a part is still missing.
- * For a newly uploaded file, this takes about six seconds, because parts may still be in transit.
+ * @throws a {@link FileExpiredError} if every store node has responded and part of the file is
+ * still missing. If the file was only just uploaded, the call first retries for about six seconds,
+ * because the missing parts may still be in transit.
  * @throws an {@link UnsupportedError} if the page is served over plain HTTP (except from
  * localhost), or if none of the service nodes is a store node
  * @throws a {@link LimitExceededError} if an older store node that cannot look up messages by hash
  * sends 8 MB of unrelated messages
  * @throws a {@link TimeoutError} if the store nodes remain unreachable. Its `cause` has the
  * details.
- * @throws a {@link DecryptionError} if the sender's parts do not match the reference
+ * @throws a {@link DecryptionError} if the uploaded parts of the file do not match the reference
  * @throws a store node's error, such as a {@link RemoteStatusError} with status 403, if that node
  * rejects the request and no other node has the file
  * @throws the signal's reason if the call is aborted

@@ -85,9 +85,11 @@ export interface FilterState {
   /** The peer ids of the service nodes that are pushing at least one of the topics. */
   readonly peerIds: readonly string[]
   /**
-   * The content topics that no service node is currently pushing. This includes any topic whose
-   * service nodes report that they don't serve its shard, until one of them actually pushes a
-   * message on that topic.
+   * The content topics for which no service node is currently pushing messages.
+   *
+   * A topic also counts as missing if the service nodes that accepted the subscription report that
+   * they don't serve the topic's shard. It is removed from this list once one of them actually
+   * pushes a message on that topic.
    */
   readonly missingTopics: readonly string[]
 }
@@ -99,9 +101,9 @@ export interface FilterSubscription {
   /** Calls a listener whenever {@link FilterSubscription.state} changes. Returns a function that removes the listener. */
   onStateChange(listener: (state: FilterState) => void): () => void
   /**
-   * Tells the subscription about recent messages that a store node has. If a service node failed to
-   * push several of these messages in a row, it is replaced. This detects nodes that respond to
-   * pings but deliver nothing.
+   * Tells the subscription about recent messages that you found on a store node, so that it can
+   * check whether its service nodes pushed them too. A service node that has missed several
+   * messages in a row is replaced. This detects nodes that respond to pings but deliver nothing.
    */
   reportStored(messages: readonly Omit<StoredMessage, 'payload'>[]): void
   /**

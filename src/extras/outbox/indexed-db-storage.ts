@@ -15,8 +15,9 @@ export interface IndexedDbStorageOptions {
    * Called when the database is lost. `loss` gives the cause: a script `deleted` the database, a
    * newer version of the app `upgraded` it, or the browser `cleared` it.
    *
-   * If you set this callback, a deletion is treated as a logout: all later operations reject, and
-   * the database is not recreated.
+   * Setting this callback also changes how the storage reacts to a deletion. By default, it
+   * recreates the database, empty. With a callback, it treats the deletion as a logout: all later
+   * operations reject, and the database is not recreated.
    */
   readonly onLost?:
     | ((error: StorageError, loss: 'deleted' | 'upgraded' | 'cleared') => void)

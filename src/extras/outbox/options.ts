@@ -79,13 +79,14 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   /**
    * Whether to resend a message with a new timestamp if no service node accepted it, or if it is
    * missing from a store node that should have it. The outbox resends the message up to five times,
-   * with backoff. Adjusting the clock also triggers a resend.
+   * with backoff. It also resends it when the clock is adjusted, because store nodes may have
+   * dropped the message for having a wrong timestamp.
    *
    * Recipients may see the message twice. To let them detect duplicates, put an id in `meta` or in
    * the payload.
    *
-   * If a service node accepted the message but it never reaches a store node, the entry stays
-   * `published`, with the reason `absent`.
+   * If a service node accepted the message but it never reaches a store node, its outbox entry
+   * stays in the `published` state, and the entry's `reason` is `absent`.
    *
    * @default false
    */
@@ -101,12 +102,15 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    * The prover that creates a rate limit proof for each message. Its `prepare` method is allowed to
    * take up to ten minutes.
    *
-   * - If the prover throws, the message's outbox entry waits with `needsProof` set and the error
-   *   message in `detail`.
-   * - If two proofs for a message are rejected or take too long to create, the entry fails, unless
-   *   the prover has a `prepare` method. In that case, the entry waits with `needsProof` set. It is
-   *   retried with a backoff that grows from 15 s to ten minutes, and whenever the clock is
-   *   adjusted.
+   * If the prover throws, the message waits in the outbox. Its entry has `needsProof` set, and the
+   * error message in `detail`.
+   *
+   * If two proofs for a message are rejected or take too long to create, what happens next depends
+   * on the prover:
+   *
+   * - If the prover has no `prepare` method, the entry fails.
+   * - If it has one, the entry waits with `needsProof` set, and the outbox retries it with a
+   *   backoff that grows from 15 s to ten minutes. Adjusting the clock also triggers a retry.
    */
   readonly proof?: RateLimitProver | undefined
   /**
@@ -114,18 +118,20 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    * {@link Outbox.enqueue} rejects with `ERR_LIMIT_EXCEEDED`.
    *
    * The same limit applies separately to published entries that are waiting for confirmation from
-   * an unresponsive store node. If there are too many of these, the excess entries finish as
-   * `published`, with the reason `unconfirmed`.
+   * an unresponsive store node. If there are more of these than the limit allows, the outbox stops
+   * trying to confirm the excess entries. Their final state is `published`, with the reason
+   * `unconfirmed`.
    *
    * @default 1000
    */
   readonly maxEntries?: number | undefined
   /**
-   * The maximum size of the messages that the outbox keeps, in bytes. Defaults to 16 MiB.
+   * The maximum combined size of the messages that the outbox keeps, in bytes. Defaults to 16 MiB.
    *
-   * This limit works like `maxEntries` and `maxFinished`, but counts bytes instead of entries. Like
-   * them, it applies separately to each kind of entry (such as unsent, published or failed), so the
-   * total can be larger.
+   * The limit applies separately to each kind of entry (such as unsent, published or failed), so
+   * the overall total can be larger. Exceeding it has the same effect as exceeding `maxEntries` or
+   * `maxFinished`. For example, {@link Outbox.enqueue} rejects with `ERR_LIMIT_EXCEEDED` if a new
+   * message would take the unsent messages over the limit.
    *
    * @default 16777216
    */
@@ -142,11 +148,12 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    */
   readonly maxAgeMs?: number | undefined
   /**
-   * The maximum number of finished entries to keep. The limit applies separately to delivered
-   * entries, unconfirmed entries, and entries that need a retry.
+   * The maximum number of entries to keep after the outbox has finished processing them. The limit
+   * applies separately to delivered entries, unconfirmed entries, and entries that need a retry.
    *
-   * {@link Outbox.enqueue} still recognises the ids of these entries. When the limit is exceeded,
-   * the outbox evicts the oldest entries, and prints a warning if any of them needed a retry.
+   * As long as an entry is kept, calling {@link Outbox.enqueue} with the same id and message
+   * returns that entry instead of adding a new one. When the limit is exceeded, the outbox evicts
+   * the oldest entries, and prints a warning if any of them needed a retry.
    *
    * @default 1000
    */

@@ -18,8 +18,8 @@ export interface Outbox {
    *
    * @param message - the message to send. The outbox makes its own copy.
    * @returns the new entry, once it has been saved and would survive a crash
-   * @throws an {@link InvalidArgumentError} if the message is invalid, or if the id belongs to a
-   * different message
+   * @throws an {@link InvalidArgumentError} if the message is invalid, or if `options.id` already
+   * belongs to a different message
    * @throws a {@link MessageTooLargeError} if the message exceeds the size limit
    * @throws a {@link LimitExceededError} if the outbox is full
    * @throws a {@link StorageFullError} or {@link StorageError} if the entry can't be saved
@@ -43,13 +43,13 @@ export interface Outbox {
    */
   onChange(listener: (change: OutboxChange) => void): () => void
   /**
-   * Resends an entry that finished as `failed` or `unknown`, or as `published` without being
-   * stored. The entry keeps its id and content. The message gets a new timestamp, unless it turns
-   * out that a store node already has it.
+   * Resends a finished entry whose state is `failed` or `unknown`, or whose message was `published`
+   * but not stored. The entry keeps its id and content. The message gets a new timestamp, unless it
+   * turns out that a store node already has it.
    *
    * If the entry isn't finished yet, this skips the current retry delay. If
-   * {@link OutboxOptions.restamp} is enabled for the entry, it also skips the wait for store nodes
-   * to receive the message.
+   * {@link OutboxOptions.restamp} is enabled for that entry, the outbox also resends the message
+   * without waiting any longer for it to reach a store node.
    *
    * If you retry an `unknown` or `published` entry, recipients may see the message twice, just as
    * they may with `restamp`.
@@ -96,8 +96,8 @@ export function createOutbox(
  * Creates an outbox and starts sending the entries in its storage, unless another tab is already
  * sending them. Close the outbox when you are done with it.
  *
- * @throws an {@link InvalidArgumentError} if an option is invalid or requires a component that is
- * missing
+ * @throws an {@link InvalidArgumentError} if an option is invalid or needs a component that you
+ * didn't pass (for example, `confirm: 'stored'` needs `components.store`)
  * @throws a {@link StorageError} if the storage cannot be read
  * @throws an {@link UnsupportedError} if the browser is too old
  *

@@ -6,9 +6,9 @@ export interface OutboxKey {
   /** A hex-encoded hash of the key and its topic. */
   readonly name: string
   /**
-   * The key's expiry time, in milliseconds since the Unix epoch. Expiry is checked against new
-   * entries rather than the clock: the key expires when an entry with a later `enqueuedAtMs` is
-   * added.
+   * When this idempotency key expires, in milliseconds since the Unix epoch. The storage doesn't
+   * compare this time with the clock. Instead, the key expires when an entry is added whose
+   * `enqueuedAtMs` is later than this time.
    */
   readonly untilMs: number
 }
@@ -37,11 +37,12 @@ export interface OutboxStorage {
    */
   readonly keepsKeys?: boolean | undefined
   /**
-   * Adds an entry and its message, and assigns the next `seq` to the entry.
+   * Adds an entry and its message, and assigns the entry the next sequence number (`seq`).
    *
-   * @param key - the key to save in the same transaction. It is kept after the entry is removed.
-   * @returns the new entry, or the existing entry if the key or id is already in use. If the key
-   * belongs to an entry that has been removed, the result is the last version of that entry.
+   * @param key - the idempotency key to save in the same transaction. The key is kept after the
+   * entry is removed.
+   * @returns the new entry, or the existing entry if `key` or `entry.id` is already in use. If
+   * `key` belongs to an entry that has been removed, the result is the last version of that entry.
    */
   add(
     entry: Omit<OutboxEntry, 'seq'>,

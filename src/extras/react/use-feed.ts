@@ -14,12 +14,14 @@ const MAX_MISSES = 3
  * {@link createFeed}. The hook never throws: an invalid argument or a rejected promise is reported
  * in `error`, with the status `failed`.
  *
- * You can pass the criteria and options inline. The hook opens a new feed whenever one of their
- * values or the codec's `keyId` changes, so keep values such as `new Date()` in state.
+ * You can pass the criteria and options inline, because the hook compares them by value. It opens a
+ * new feed whenever a value or the codec's `keyId` changes, so keep values such as `new Date()` in
+ * state.
  *
- * Components share a feed if they pass the same light node and the same values, and initially
- * passed the same codec and strategy objects. An unused feed is cached for five minutes, so its
- * pages are still there when the user comes back.
+ * Components share a feed if they pass the same light node and equal criteria and options. They
+ * must also pass the very same `codec` and `strategy` objects when they open the feed. An unused
+ * feed is cached for five minutes, so its pages are still there when the user comes back. Up to ten
+ * unused feeds are cached per light node.
  *
  * @param node - a light node, or a promise that resolves to one. Without a light node, for example
  * on a server, the hook returns the messages from `initialPage`.

@@ -102,12 +102,13 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    */
   readonly windowMs?: number | undefined
   /**
-   * How late a message can reach a store node from another store node and still be found, in
-   * milliseconds. Defaults to 65 minutes.
-   *
-   * Once a time range is older than this, the archive's messages in that range are compared one
-   * more time with those of all the store nodes in use. This check runs on startup and every 30
+   * The longest delay to allow for when store nodes pass messages on to each other, in
+   * milliseconds. A message that reaches a store node later than this may be missed. Defaults to 65
    * minutes.
+   *
+   * To find late messages, each time range is checked one more time once it is older than this. The
+   * check compares the archive's messages in that range with those of all the store nodes in use.
+   * It runs on startup and every 30 minutes.
    *
    * @default 3900000
    */
@@ -126,8 +127,10 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    */
   readonly pollIntervalMs?: number | undefined
   /**
-   * How many store nodes to use. If this is 3 or more, a node that fails is replaced with another
-   * one. If it is 1 or 2, no other nodes are queried when one fails.
+   * How many store nodes to fetch messages from.
+   *
+   * With 3 or more, additional nodes are queried if some of the chosen ones fail. With 1 or 2, a
+   * failure doesn't cause any additional nodes to be queried.
    *
    * @default 3
    */

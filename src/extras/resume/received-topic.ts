@@ -35,8 +35,9 @@ export interface ReceiverState {
   /**
    * Past time ranges in which messages may be missing, in nanoseconds.
    *
-   * A gap is filled as soon as a store node responds. However, if the receiver delivers 10,000
-   * newer messages before that happens, the gap becomes permanent.
+   * The receiver fetches the missing messages as soon as a store node responds, which closes the
+   * gap. However, if it has delivered 10,000 newer messages by then, the gap is never closed and
+   * stays in this list.
    */
   readonly gaps: readonly TimeRange[]
 }

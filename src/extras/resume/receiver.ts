@@ -80,9 +80,9 @@ export interface ReceiverSubscription {
    */
   onStateChange(listener: (state: ReceiverState) => void): () => void
   /**
-   * Checks whether a service node is pushing the topic's messages, after waiting for any pending
-   * attempts to subscribe or switch nodes. While no service node is pushing messages, store nodes
-   * are polled instead.
+   * Checks whether a service node is pushing messages to this subscription. If an attempt to
+   * subscribe or to switch nodes is in progress, the call waits for it first. While no service node
+   * is pushing messages, store nodes are polled instead.
    */
   isLive(): Promise<boolean>
   /** Ends the subscription. No message is delivered afterwards. */

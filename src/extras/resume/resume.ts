@@ -44,9 +44,10 @@ export interface Resume extends DeprecatedResumeMethods {
    * Fetches all missed messages once, without waiting for new messages. The return value is
    * deprecated: read {@link Resume.state} instead.
    *
-   * The call stores the messages from one store node immediately, and then compares them with those
-   * on the other store nodes. It waits for this comparison, but gives up on an unresponsive store
-   * node after 10 s. By default, the call itself has no timeout.
+   * The call first fetches messages from one store node and adds them to the archive immediately.
+   * It then compares them with the messages on the other store nodes. It waits for this comparison
+   * to finish, but gives up on an unresponsive store node after 10 s. By default, the call itself
+   * has no timeout.
    *
    * @throws a {@link NoUsablePeerError} if no store node responds. Messages that were already
    * fetched stay in the archive.
@@ -58,7 +59,8 @@ export interface Resume extends DeprecatedResumeMethods {
   run(options?: CallOptions<ResumeProgress>): Promise<ResumeResult & void>
   /**
    * Fetches all missed messages, then keeps storing new messages until the signal is aborted. If
-   * several tabs share the archive, one tab does the work while the others wait.
+   * several tabs share the archive and you set the `name` option, one tab does the work while the
+   * others wait.
    *
    * @throws the signal's reason when the call is aborted
    * @throws a {@link StorageError} or {@link ClosedError} if the archive is no longer available

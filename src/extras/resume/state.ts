@@ -34,9 +34,9 @@ export interface ResumeState {
    * undefined until three such messages have arrived. Your own messages reveal nothing about the
    * skew. To exclude them from the estimate, add them to the archive before you send them.
    *
-   * Anyone can fake a skew of up to 25 s, so if the estimate is within that range, correct your
-   * clock by at most 10 s. Old messages that reach the store nodes late can make the skew look even
-   * larger.
+   * The estimate can be wrong. Anyone can fake a skew of up to 25 s by sending messages with false
+   * timestamps, so if the estimate is 25 s or less in either direction, correct your clock by at
+   * most 10 s. Old messages that reach the store nodes late can cause an error of more than 25 s.
    */
   readonly clockSkewMs: number | undefined
   /** When a store node was last queried, in milliseconds since the Unix epoch. */

@@ -36,22 +36,23 @@ export interface SqliteStorage extends ChannelStorage {
 }
 
 /**
- * Creates a channel storage that persists messages, including unsent ones, and consumer positions
- * in an SQLite file. Requires Node.js 22.13, Bun 1.4 or Deno. Some versions of Node.js warn that
- * their SQLite support is experimental.
+ * Creates a channel storage that uses an SQLite file. It persists messages, including unsent ones,
+ * and how far each consumer has read (see `Channel.consume`). Requires Node.js 22.13, Bun 1.4 or
+ * Deno. Some versions of Node.js warn that their SQLite support is experimental.
  *
  * Channels in the same process can share a file. In a second process, `openChannel` rejects with a
  * {@link StorageError} whose reason is `blocked`.
  *
- * Don't read or copy the file from the process that is using it, because the operating system then
- * releases SQLite's lock. On Linux, this library holds a lock of its own, which still keeps out
- * other processes that use `sqliteStorage`. That lock doesn't stop other containers, earlier
- * releases of this library or tools such as `sqlite3`. If one of these gains access to the file,
- * the next write closes the channels with a {@link StorageError} whose reason is `lost`.
+ * Don't read or copy the file from the process that is using it, because that makes the operating
+ * system release SQLite's lock. On Linux, this library holds a second lock, so other processes that
+ * use `sqliteStorage` are still kept out. However, the second lock doesn't stop processes in other
+ * containers, earlier releases of this library or tools such as `sqlite3`. If one of these gains
+ * access to the file, the next write closes the channels with a {@link StorageError} whose reason
+ * is `lost`.
  *
  * Deleted messages are overwritten in both the file and its write-ahead log. If the file was
- * created by an earlier release, the first deletion rewrites it, provided there is enough disk
- * space for a copy.
+ * created by an earlier release, the first deletion rewrites the file, provided there is enough
+ * disk space for a copy.
  *
  * @param file - a path or a `file:` URL. The folder must already exist. If the file doesn't exist,
  * it is created so that only its owner can read it.

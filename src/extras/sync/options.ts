@@ -147,9 +147,12 @@ export interface SyncOptions {
    */
   readonly replyTimeoutMs?: number | undefined
   /**
-   * How long to wait for the peer to transfer the next message before falling back to store nodes,
-   * in milliseconds. Defaults to an idle timeout of 3 s, which restarts whenever the transfer makes
-   * progress. If you set a value, it is a hard limit on the wait for each message.
+   * How long to wait for the peer to transfer the next message, in milliseconds. When this time is
+   * up, the missing messages are requested from store nodes instead.
+   *
+   * Defaults to an idle timeout of 3 s, which restarts whenever the transfer makes progress. If you
+   * set a value, each message must arrive within that time, even if the transfer is making
+   * progress.
    */
   readonly transferIdleMs?: number | undefined
   /**
@@ -189,10 +192,11 @@ export interface SyncOptions {
    */
   readonly maxMessageBytes?: number | undefined
   /**
-   * The maximum size of a single transferred message, including its pubsub topic.
+   * The maximum size of a single transferred message, including its pubsub topic, in bytes.
    *
    * Defaults to the network's message size limit (plus 1 KiB for the pubsub topic) or 153,600
-   * bytes, whichever is larger. Before v0.40, logos-delivery accepts at most 150 KiB.
+   * bytes, whichever is larger. Versions of logos-delivery (the reference service node) before
+   * v0.40 accept at most 150 KiB, so larger messages aren't sent to them.
    */
   readonly maxTransferBytes?: number | undefined
   /** The maximum number of peers to serve concurrently. @default 4 */

@@ -52,8 +52,8 @@ export interface SyncResult {
   /** The number of messages that the peer claimed to have, but that did not arrive. */
   readonly missing: number
   /**
-   * The number of messages that the peer is missing and may not have received, because they were
-   * too large to transfer, were deleted in the meantime, or were rejected.
+   * The number of messages that the peer needed but may not have received. These messages were too
+   * large to transfer, were deleted before they could be sent, or were rejected.
    *
    * If the transfer stream breaks, all of its messages are counted, because there is no way to know
    * which of them arrived.

@@ -57,7 +57,8 @@ export interface SyncNowOptions extends CallOptions<SyncProgress> {
 export interface Sync {
   /**
    * The number of messages in the in-memory index that sync uses to compare the archive with peers.
-   * The index covers at least the configured time range, unless it reaches `maxEntries`.
+   * The index covers at least the period set by the `rangeMs` option, unless it fills up: at
+   * `maxEntries` messages, its oldest entries are dropped.
    */
   readonly indexSize: number
   /**

@@ -28,7 +28,9 @@ import type { FeedFor, FeedOptions, Infer, TwoWayFeed } from './types.ts'
  * Pass `around` to open the feed anywhere in history, for example for a permalink. You then get a
  * {@link TwoWayFeed}.
  *
- * @template Given - inferred from `options`. If you specify `T`, the result is a plain {@link Feed}
+ * @template Given - the type of `options`, which is inferred to choose the return type. If you
+ * specify `T` explicitly, TypeScript doesn't infer `Given`, so the result is typed as a plain
+ * {@link Feed} even if you pass `around`
  * @param store - the client to read from. If it is null or undefined, the feed only shows
  * `initialPage`, which is useful for server rendering
  * @throws an {@link InvalidArgumentError} if an argument is invalid

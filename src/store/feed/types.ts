@@ -60,7 +60,8 @@ export interface Feed<T> {
   /** Returns the current state. */
   readonly getState: () => FeedState<T>
   /**
-   * Loads one page of older messages if `hasOlder` is true. Concurrent calls share the same page.
+   * Loads one page of older messages if `hasOlder` is true. Concurrent calls wait for the same page
+   * instead of each loading another one.
    *
    * The promise never rejects, and stays pending during an outage. If the feed fails or has no
    * subscribers, the promise resolves without the page being loaded.
@@ -97,8 +98,9 @@ export type Infer<Given> = [Given] extends [unknown] ? unknown : Given
  * The return type of `createFeed`: a {@link TwoWayFeed} if the options are known to include
  * `around`, and a {@link Feed} otherwise.
  *
- * Options of a generic type also resolve to `Feed`, so a mock of `createFeed` can return a plain
- * feed. The `object &` in the condition is needed for options that have no `around` property.
+ * If the type of the options is a generic type parameter, the result is also `Feed`, so a mock of
+ * `createFeed` can return a plain feed. The `object &` in this type's definition makes options
+ * without an `around` property resolve to `Feed`.
  */
 export type FeedFor<T, Given> =
   IsOptional<Given> extends object & { around?: true | undefined } ? Feed<T> : TwoWayFeed<T>

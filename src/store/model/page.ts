@@ -36,7 +36,8 @@ export interface MessagePage {
    * A resume token that you can save. To continue after this page, even if it was the last one,
    * pass the token as the `position` option with the same criteria and direction.
    *
-   * A resumed forward query starts by delivering any messages that reached the store node late.
+   * When you resume a forward query, it first delivers any messages that it missed because they
+   * reached the store node late. These can be older than messages you already have.
    */
   readonly position: string
   /** Whether the history continues after this page. It is `more` on every page except the last. */

@@ -44,9 +44,12 @@ export interface RawEntry {
  * - `complete`: the store node reports that there are no more messages.
  * - `unverifiable`: the node sent no more messages, but some may be missing.
  *
- * A page is `unverifiable` if the response is indistinguishable from the one that the node sends
- * after an internal error. It is also `unverifiable` if it came from a spare node, which may have a
- * shorter history, and the first node in `serviceNodes` that serves the shard hasn't confirmed it.
+ * A page is `unverifiable` in either of these cases:
+ *
+ * - The response is indistinguishable from the one that the node sends after an internal error.
+ * - The page came from a fallback node, which may have a shorter history, and the primary node
+ *   hasn't confirmed that there are no more messages. The primary node is the first one in
+ *   `serviceNodes` that serves the shard.
  */
 export type Completeness = 'more' | 'complete' | 'unverifiable'
 

@@ -40,10 +40,12 @@ export interface DecodedPage<T = unknown>
   /** The cursor for the next page: pass it as `after`. Absent when there are no newer messages. */
   readonly newer?: string | undefined
   /**
-   * The cursor just before the page's first message, even if that message was skipped. If there are
-   * no older messages (`older` is absent), the cursor points to the very start of the queried
-   * history instead. This lets `follow` deliver a message that arrives late and sorts before all
-   * the others.
+   * The cursor just before the page's first message, even if that message was skipped because it
+   * failed to decode.
+   *
+   * On the oldest page (where `older` is absent), the cursor points to the start of the query's
+   * time range instead. If you pass that page to `follow`, it therefore also delivers messages that
+   * arrive late and sort before the page's first message.
    */
   readonly start: string
   /**

@@ -16,8 +16,12 @@ export interface SourceState {
   /** The number of messages that the query has delivered so far but that this node didn't have. */
   readonly lackedCount: number
   /**
-   * The start of the time range that was requested from this store node, or its end in a backward
-   * query. Undefined if the node was asked for the query's whole range.
+   * The timestamp at which the query started reading from this store node. It is set if the query
+   * had already delivered messages by then, for example because the node replaced one that failed.
+   * The node is only asked for messages from this time onwards, or up to this time in a backward
+   * query.
+   *
+   * Undefined if the node was asked for the query's whole time range.
    */
   readonly since?: bigint
   /**

@@ -39,19 +39,26 @@ export interface DeletionOptions<T> {
  * option. Deletions only take effect for readers that use this option: service nodes and other
  * programs keep their copies.
  *
- * The payloads of a deleted message and its edits are erased from the storage, and `messages` keeps
- * a placeholder with `isDeleted` set. A deleted reaction or edit is simply removed from `related`.
+ * The payloads of a deleted message and its edits are erased from the storage, and the channel's
+ * `messages` list keeps a placeholder with `isDeleted` set. A deleted reaction or edit is simply
+ * removed from its target's `related` list.
  *
- * An edit or deletion only applies if it has the same `signer` as its target. Otherwise it is left
- * out of `related`, so unsigned messages cannot be edited or deleted. Consumers and `for await`
- * loops still receive such edits and deletions, and must compare the signers themselves. They don't
- * receive a message that is erased before they reach it.
+ * An edit or deletion only applies if it has the same `signer` as the message that it targets, so
+ * unsigned messages cannot be edited or deleted. Any other edit or deletion is left out of
+ * `related`.
  *
- * Your own deletion is shown immediately, and you can track its status in the placeholder's
- * `related`. The content is erased once the channel receives the deletion back from a service node.
- * Until then, the message reappears if the deletion fails or {@link Channel.cancel} stops it in
- * time. If the message or its edits have not been sent yet, they are held back, and are only sent
- * if you cancel the deletion.
+ * If you read messages with {@link Channel.consume} or `for await`, you receive edits and deletions
+ * whoever signed them, and must compare the signers yourself. A message that is erased before you
+ * reach it is skipped.
+ *
+ * When you delete one of your own messages:
+ *
+ * - The placeholder is shown immediately. You can track the deletion's status in the placeholder's
+ *   `related` list.
+ * - The content is erased once the channel receives the deletion back from a service node. Until
+ *   then, the message reappears if the deletion fails or {@link Channel.cancel} stops it in time.
+ * - If the message or its edits have not been sent yet, they are held back, and are only sent if
+ *   you cancel the deletion.
  *
  * @throws an {@link InvalidArgumentError} if an option is invalid
  *

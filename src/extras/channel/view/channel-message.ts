@@ -54,10 +54,10 @@ export interface ChannelMessage<T> {
    * - `unknown` or `failed`: why the message has this status.
    * - `published`: why no store node has stored the message, for example because the upload was too
    *   slow.
-   * - `stored`: the service node was not connected to other nodes, so users of other nodes may not
-   *   receive the message.
-   * - `sending`: what is delaying the message, such as a service node's response, a missing
-   *   connection or proof, or an earlier message.
+   * - `stored`: the service node that accepted the message was not connected to other service
+   *   nodes, so their users may not receive it.
+   * - `sending`: what is delaying the message. For example, it may be held up by a service node's
+   *   response or by an earlier message, or be waiting for a connection or a rate limit proof.
    */
   readonly reason?: string | undefined
   /**
@@ -66,12 +66,15 @@ export interface ChannelMessage<T> {
    */
   readonly waitingUntil?: Date | undefined
   /**
-   * The messages that target this one, such as reactions and edits, oldest first. Requires the
-   * channel's `about` option, and is only set on messages that come from `messages` or `get`.
+   * The messages that refer to this one, such as reactions and edits, oldest first. Requires the
+   * channel's `about` option, and is only set on messages that come from the channel's `messages`
+   * or `get`.
    *
-   * Like `messages`, this array is complete from `status.completeSince` onwards, except within
-   * `status.gaps`. Your own related messages are included regardless of their `status`, so ignore
-   * edits whose status is `failed`.
+   * As with `messages`, this array may be missing messages from before the channel's
+   * `status.completeSince` or within its `status.gaps`, but is otherwise complete.
+   *
+   * Your own related messages are included even if they couldn't be sent, so ignore edits whose
+   * `status` is `failed`.
    */
   readonly related?: readonly ChannelMessage<T>[] | undefined
   /**
@@ -79,11 +82,13 @@ export interface ChannelMessage<T> {
    *
    * - The channel may have dropped related messages because there were too many.
    * - The message was returned by `get` and is not in `messages`.
-   * - The message was sent more than a second after it was written, and the history between those
-   *   two times has not been loaded yet. It could be a replay of a deleted message, or a genuine
-   *   message that was delayed. This case doesn't apply to messages that don't record when they
-   *   were written, such as encrypted messages from other Waku libraries.
-   * - The message is a post from `initialPage`, and there is a newer page.
+   * - The message is a post (a message that doesn't target another one) from `initialPage`, and
+   *   that page is not the newest one.
+   * - The message was sent more than a second after it was written. It may just have been delayed,
+   *   but it could also be a replay of a message that its author has deleted. The flag stays set
+   *   until the channel has loaded the history between those two times. This case doesn't apply to
+   *   messages that don't record when they were written, such as encrypted messages from other Waku
+   *   libraries.
    *
    * Messages delivered to a consumer or a `for await` loop never have the flag. Even without the
    * flag, `related` can be missing messages that fall within `status.gaps` or before

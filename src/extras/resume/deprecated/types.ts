@@ -65,8 +65,8 @@ export interface ResumeDone extends ResumeCounts {
   readonly gap?: TimeRange
   readonly completeness: 'complete' | 'unverifiable'
   /**
-   * Whether the clock appears to have been set back. This is true if the archive's records say that
-   * it is complete up to a time later than the current time.
+   * Whether this device's clock appears to have been set back. This is true if the archive is
+   * recorded as complete up to a time that, according to the clock, is still in the future.
    */
   readonly clockSetBack: boolean
   readonly sources?: SourcesPage['sources']

@@ -34,9 +34,12 @@ export interface SyncReplyOptions {
   /** Whether to tell the peer which messages it is missing, so that it can fetch them. */
   readonly tellAll: boolean
   /**
-   * Whether to tell the peer which messages it is missing even if it sent its item set with the
-   * `reconciled` flag, which means that it expects no item set in return. Since v0.40,
-   * logos-delivery accepts only messages that were announced to it.
+   * Whether to tell the peer which messages it is missing even when it doesn't expect to be told. A
+   * peer signals that it expects no list in return by setting the `reconciled` flag on its own list
+   * of message ids (its item set).
+   *
+   * This option exists because, since v0.40, logos-delivery accepts a message only if it has first
+   * been told that it is missing that message.
    */
   readonly tellAgain: boolean
 }

@@ -56,9 +56,12 @@ const LOWEST_HASH = /* @__PURE__ */ new Uint8Array(HASH_BYTES)
 /**
  * A sorted index of message timestamps, hashes and topics for Waku Sync.
  *
- * `insert` and `summarize` take logarithmic time. After out-of-order insertions or pruning, the
- * next `summarize` call takes one extra step per hundred entries. Each entry uses 53 bytes of
- * memory if entries are inserted in order, and at most 95 bytes otherwise.
+ * `insert` and `summarize` take logarithmic time. However, after out-of-order insertions or
+ * pruning, the next `summarize` call also has to recompute cached totals, which takes about one
+ * step per hundred entries.
+ *
+ * Each entry uses 53 bytes of memory if entries are inserted in order, and at most 95 bytes
+ * otherwise.
  *
  * @example
  * ```ts
@@ -164,8 +167,8 @@ export class SyncIndex {
 
   /**
    * Returns an index of the messages that match a filter. If every message matches, this index
-   * itself is returned. Otherwise, the result is a new index that holds the matching entries within
-   * the given range.
+   * itself is returned, and `lower` and `upper` are ignored. Otherwise, the result is a new index
+   * that holds only the matching messages between `lower` and `upper`.
    */
   select(filter: SyncFilter, { lower, upper }: SyncBounds): SyncIndex {
     const allowed = this.#topics.select(filter)

@@ -57,11 +57,14 @@ export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
 }
 
 /**
- * Session options tuned for syncing with the reference node (logos-delivery).
+ * Session options tuned for syncing with the reference node (logos-delivery). They differ from the
+ * defaults in two ways:
  *
- * The reference node lists a range's items (up to 100) in cases where this library would split the
- * range further, so sending it many small ranges saves bandwidth. It also never fetches messages
- * itself, so there is no point in telling it which messages it is missing.
+ * - `maxParts` is higher, so time ranges are split into more, smaller parts. This saves bandwidth,
+ *   because the reference node lists up to 100 messages individually in cases where this library
+ *   would split the range further.
+ * - `tellAll` is off. The reference node never fetches messages itself, so there is no point in
+ *   telling it which ones it is missing.
  */
 export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
 
@@ -77,9 +80,12 @@ export interface SyncSessionInit {
   /**
    * The time range to reconcile.
    *
-   * If the peer started the session, this window only limits which of the peer's ranges are
-   * checked. A range that lies entirely outside the window is reported as having no differences.
-   * Any other range is compared with the whole index, even if it extends beyond the window.
+   * If the peer started the session, the peer chooses the ranges to compare, and this window only
+   * determines which of them are checked:
+   *
+   * - A range that lies entirely outside the window is reported as having no differences.
+   * - Any other range is compared in full against the local messages in `index`, including any part
+   *   of the range that extends beyond the window.
    */
   readonly window: SyncWindow
   /**
@@ -98,8 +104,9 @@ export interface SyncSessionInit {
  * - `in-sync`: there were no differences.
  * - `reconciled`: all differences were found, and each was reported in the `toSend` or `toFetch`
  *   list of a {@link SyncStep}.
- * - `mismatch`: nothing was compared, because the peers have no topic in common or, with the
- *   `shards` and `spec` layouts, don't sync the same set of shards.
+ * - `mismatch`: nothing was compared, because the peers have no topic in common. If the session
+ *   uses the `shards` or `spec` wire format (see {@link SyncLayout}), this is also the outcome when
+ *   the peers don't sync the same set of shards.
  */
 export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
 
@@ -136,9 +143,9 @@ export interface SyncStep {
  * A session ends after at most `maxPayloads` payloads. If the peer follows the protocol, the number
  * of payloads grows logarithmically with the number of messages.
  *
- * Fingerprints are XORs of message hashes, so a peer that can choose hashes can make different sets
- * look equal. A session therefore finds lost messages, but offers no guarantees against a malicious
- * peer.
+ * The two sides compare sets of messages by their fingerprint, which is the XOR of the message
+ * hashes. A peer that can choose hashes can therefore make different sets look equal. This means
+ * that a session finds lost messages, but offers no guarantees against a malicious peer.
  *
  * @example
  * ```ts
@@ -209,9 +216,10 @@ export class SyncSession {
    * payload starts the session in the responder role.
    *
    * @throws an {@link InvalidMessageError} if the payload is malformed
-   * @throws a {@link ProtocolViolationError} if a range is outside the time window that the
-   * initiator's first payload covered (`detail` is `window`), the first payload has no ranges
-   * (`empty`), or the session has already ended (`over`)
+   * @throws a {@link ProtocolViolationError} if the peer violates the protocol. Its `detail` is
+   * `window` if the payload has a range outside the time window set by the initiator's first
+   * payload, `empty` if the first payload has no ranges, or `over` if the session has already
+   * ended.
    * @throws a {@link LimitExceededError} if the peer exceeds one of the limits in the session's
    * options
    */
