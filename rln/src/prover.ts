@@ -19,9 +19,9 @@ export interface Prover {
   /**
    * Generates the rate limit proof for a message.
    *
-   * Each call counts against your quota for the current epoch (the rate limit period), because it
-   * uses up one of that epoch's message ids. This is true even if the new proof replaces one that a
-   * service node rejected.
+   * Each call counts against your quota for the epoch (the rate limit period) that the message's
+   * timestamp falls in, because it uses up one of that epoch's message ids. This is true even if
+   * the new proof replaces one that a service node rejected.
    */
   (
     message: ProvedMessage,
@@ -35,8 +35,8 @@ export interface Prover {
    * Does the slow work that precedes a proof, such as warming up the worker. waku-light calls this
    * method before it sets a message's timestamp.
    *
-   * If the current epoch's quota of proofs is used up, it resolves to `{ waitUntilMs }`, the time
-   * to wait until before trying again. Otherwise it resolves to undefined.
+   * If no quota is available in the current epoch, it resolves to `{ waitUntilMs }`, the time to
+   * wait until before trying again. Otherwise it resolves to undefined.
    */
   prepare(context?: {
     readonly signal?: AbortSignal | undefined

@@ -112,7 +112,8 @@ export class LightPushClient {
    * first.
    *
    * Retries never create duplicates: once the message may have been sent, every attempt uses
-   * identical bytes. If it is unclear whether a node received the message, the client retries that
+   * identical bytes, except that a rejected rate limit proof may be replaced, which doesn't change
+   * the message hash. If it is unclear whether a node received the message, the client retries that
    * node at most once, and only if no other node is left.
    *
    * If you start many pushes at once, they are queued, and each message gets its timestamp when it

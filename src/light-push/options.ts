@@ -37,8 +37,8 @@ export interface OutgoingMessage {
    * Store nodes don't keep a message that arrives with an old timestamp, so the client refreshes
    * the default timestamp while the message is waiting to be sent. It stops doing so once an
    * attempt may have reached a service node. If you use a rate limit prover, the timestamp is
-   * refreshed at most once. If the timestamp becomes 18 s old, the client stops trying to send the
-   * message, and the push ends with an `error`.
+   * refreshed at most once. If the timestamp becomes 18 s old and can't be refreshed, the client
+   * stops trying to send the message, and the push ends with an `error`.
    *
    * If the message is ephemeral or you set the timestamp yourself, the timestamp is never
    * refreshed, and the 18 s limit doesn't apply.

@@ -196,8 +196,9 @@ export interface LookupOptions extends StoreCallOptions {
    * - The call is limited to the shards of these content topics, so it doesn't need store nodes for
    *   any other shard.
    *
-   * If you look up the original `messageHash` array that `push` returned (not a copy), the call is
-   * limited to that message's shard even without this option.
+   * If every hash that you look up is an original `messageHash` array that `push` returned (not a
+   * copy), and the messages all went to the same shard, the call is limited to that shard even
+   * without this option.
    */
   readonly within?: StoreCriteria | undefined
   /** The shard of the messages, for a caller that wants no search. @internal */

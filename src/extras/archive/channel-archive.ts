@@ -50,8 +50,8 @@ export interface Receipt extends ArchiveKey {
    */
   readonly refusedBy?: readonly string[] | undefined
   /**
-   * True if a channel replaced the message's timestamp with its arrival time, because the timestamp
-   * that the author set was too far from the local clock. Such a message has an `originalHash`,
+   * True if a channel replaced the message's timestamp with its arrival time, because the original
+   * timestamp was missing or too far from the local clock. Such a message has an `originalHash`,
    * which is its hash on the network.
    */
   readonly isRedated?: boolean | undefined
@@ -68,8 +68,9 @@ export interface Receipt extends ArchiveKey {
    *
    * - The user removed the message (see {@link Receipt.isRemoved}).
    * - The message was evicted because it failed to decode.
-   * - The message's timestamp is in a time range that is still being compared with store nodes, to
-   *   find messages that a consumer may have missed (see {@link Channel.consume}).
+   * - The message isn't known to be undecodable, and its timestamp is in a time range that is still
+   *   being compared with store nodes, to find messages that a consumer may have missed (see
+   *   {@link Channel.consume}).
    */
   readonly isDropped?: boolean | undefined
   /**

@@ -247,7 +247,8 @@ export interface ChannelOptions<T, Input = T> {
    * - Messages that a consumer (see {@link Channel.consume}) has yet to handle, or that a channel
    *   with `history: 'all'` needs. Together, these may use another `maxBytes` of space, but this
    *   allowance is never less than 64 MiB or more than 1 GiB.
-   * - Messages that could not be decoded. These have a separate allowance of at most `maxBytes`.
+   * - Messages that could not be decoded, if a consumer has yet to handle or retry them. These have
+   *   a separate allowance of at most `maxBytes`.
    */
   readonly maxBytes?: number | undefined
   /**

@@ -76,8 +76,9 @@ export interface ChannelStatus {
    * or explains why none of the messages from other users could be decoded. It is cleared once the
    * problem is resolved.
    *
-   * A {@link NotStoredError} means that some of your messages failed to send and were then dropped
-   * because the outbox was full. See {@link Channel.flush}.
+   * A {@link NotStoredError} means that some of your messages failed to send and were then dropped,
+   * either because the outbox was full (see {@link Channel.flush}) or because you closed a channel
+   * that has no `storage` option (see {@link Channel.close}).
    */
   readonly error: Error | undefined
 }
@@ -274,8 +275,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * - Messages with the status `failed` or `unknown`. Every call rejects until you retry or cancel
    *   them.
    * - Messages that the channel had to drop from its full outbox before they were known to be
-   *   stored. A call that has no other failure to report rejects one last time because of them.
-   *   Later calls ignore them.
+   *   stored. A call that has no other failure to report rejects one last time because of them,
+   *   unless the channel has since confirmed that they are all stored. Later calls ignore them.
    *
    * @throws a {@link NotStoredError} with the ids of the messages that failed or were not stored in
    * time
@@ -340,8 +341,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
     options?: ConsumeOptions
   ): Promise<void>
   /**
-   * Closes the channel. Unsent messages remain in storage until another tab sends them or your app
-   * starts again.
+   * Closes the channel. Unsent messages remain in storage, and are sent by another tab or the next
+   * time your app starts.
    *
    * Without the `storage` option, the call waits up to five seconds for unsent messages to go out.
    * If any have to be abandoned, `status.error` is set to a {@link NotStoredError} with their ids.

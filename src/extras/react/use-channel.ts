@@ -9,9 +9,9 @@ import { useSource } from './use-source.ts'
  * messages from `initialPage`.
  *
  * You can pass the options inline, without memoising them. The hook opens a new channel when the
- * topic or a non-function option changes, such as `storage` or an encryption key. Changing a
- * function such as `connect` doesn't reopen the channel, which keeps the functions that it was
- * opened with.
+ * topic, the storage, an encryption key or any option with a primitive value changes. Replacing a
+ * function (such as `connect`) or another object (such as a codec with the same `keyId`) doesn't
+ * reopen the channel, which keeps the ones that it was opened with.
  *
  * If your custom codec uses encryption keys, give it a `keyId` that changes whenever they do. If it
  * wraps `encrypted`, forward that codec's `keyId`.

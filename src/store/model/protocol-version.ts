@@ -44,9 +44,10 @@ export interface RawEntry {
  * - `complete`: the store node reports that there are no more messages.
  * - `unverifiable`: the node sent no more messages, but some may be missing.
  *
- * A page is `unverifiable` in either of these cases:
+ * A page is `unverifiable` in any of these cases:
  *
  * - The response is indistinguishable from the one that the node sends after an internal error.
+ * - The query covers a shard that the responding nodes may not serve.
  * - The page came from a fallback node, which may have a shorter history, and the primary node
  *   hasn't confirmed that there are no more messages. The primary node is the first one in
  *   `serviceNodes` that serves the shard.

@@ -16,10 +16,9 @@ export interface SourceState {
   /** The number of messages that the query has delivered so far but that this node didn't have. */
   readonly lackedCount: number
   /**
-   * The timestamp at which the query started reading from this store node. It is set if the query
-   * had already delivered messages by then, for example because the node replaced one that failed.
-   * The node is only asked for messages from this time onwards, or up to this time in a backward
-   * query.
+   * The timestamp of the last message that the query had delivered when it started reading from
+   * this store node, for example to replace a node that failed. The node is only asked for messages
+   * from this time onwards, or up to this time in a backward query.
    *
    * Undefined if the node was asked for the query's whole time range.
    */

@@ -106,7 +106,7 @@ export interface SyncSessionInit {
  *   list of a {@link SyncStep}.
  * - `mismatch`: nothing was compared, because the peers have no topic in common. If the session
  *   uses the `shards` or `spec` wire format (see {@link SyncLayout}), this is also the outcome when
- *   the peers don't sync the same set of shards.
+ *   the peers don't sync the same set of shards, or when this side filters by content topic.
  */
 export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
 
