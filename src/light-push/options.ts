@@ -210,10 +210,8 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
    */
   readonly maxMessageBytes?: number | undefined
   /**
-   * The timeout for each push, in milliseconds. If you set a value, it is a hard limit.
-   *
-   * The default is an idle timeout of 30 s. It restarts whenever the push makes progress, or the
-   * queue in which the push is waiting moves forward.
+   * A hard time limit for each push, in milliseconds. If omitted, a push has an idle timeout of
+   * 30 s instead, which restarts whenever the push or its queue makes progress.
    */
   readonly timeoutMs?: number | undefined
   /**

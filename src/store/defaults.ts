@@ -7,7 +7,7 @@ export const STORE_DEFAULTS = {
   timeoutMs: 30_000,
   requestTimeoutMs: 15_000,
   pageLimit: 100,
-  /** The number of messages that {@link StoreClient.page} returns. */
+  /** The default page size for {@link StoreClient.page}. */
   size: 20,
   intervalMs: 3_000,
   overlapMs: 30_000,

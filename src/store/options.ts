@@ -91,8 +91,8 @@ export type LastOptions = Omit<WalkOptions, 'direction' | 'position'>
 export interface PageOptions
   extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId' | 'strategy'> {
   /**
-   * The timeout for the whole call, in milliseconds. Defaults to an idle timeout of 30 s, which
-   * restarts whenever the call makes progress. A value that you set is a hard limit.
+   * A hard time limit for the whole call, in milliseconds. If omitted, the call has an idle timeout
+   * of 30 s instead, which restarts whenever it makes progress.
    */
   readonly timeoutMs?: number | undefined
   /**
@@ -126,8 +126,8 @@ export type DecodedPageOptions = Omit<PageOptions, 'before' | 'after' | 'around'
 /** Options for {@link StoreClient.count}. */
 export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId'> {
   /**
-   * The timeout for the whole call, in milliseconds. Defaults to an idle timeout of 30 s, which
-   * restarts whenever the call makes progress. A value that you set is a hard limit.
+   * A hard time limit for the whole call, in milliseconds. If omitted, the call has an idle timeout
+   * of 30 s instead, which restarts whenever it makes progress.
    */
   readonly timeoutMs?: number | undefined
   /**

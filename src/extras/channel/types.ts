@@ -24,12 +24,11 @@ export interface ChannelStatus {
    */
   readonly checkedUntil: Date | undefined
   /**
-   * The time ranges in which messages may be missing. Gaps are normally filled in the background,
-   * but you need to call `loadOlder` in two cases:
+   * The time ranges in which messages may be missing. Most gaps are filled automatically in the
+   * background. Call `loadOlder` to fill a gap that:
    *
-   * - The gap contains more messages than the channel can keep.
-   * - `messages` includes an unsent message that is older than the newest page of history, and the
-   *   gap lies between the two.
+   * - contains more messages than the channel can keep, or
+   * - lies between an older unsent message in `messages` and the newest page of history.
    */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
   /**
@@ -222,8 +221,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    */
   retry(...none: string[]): Promise<void> // With an empty list of parameters, apps' mocks and wrappers would not compile.
   /**
-   * Resends a message if its status is `unknown` or `failed`, or if it is `published` but has a
-   * `reason`. Recipients don't see a duplicate.
+   * Resends a message whose status is `unknown` or `failed`, or a `published` message whose
+   * `reason` reports a delivery problem. Recipients don't see a duplicate.
    */
   retry(id: string): Promise<void>
   /**
@@ -319,10 +318,10 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * end. A consumer pauses while its tab is frozen.
    *
    * To keep messages in order, a consumer that is catching up holds back newer messages until the
-   * older ones have been fetched. It keeps waiting while there is no connection, but stops waiting
-   * if the store nodes respond without delivering anything for 150 seconds. A message that reaches
-   * the service nodes late is also handled late. If the handler is slow, fetching pauses before the
-   * storage overflows.
+   * older ones have been fetched. It keeps waiting while there is no connection. If the store nodes
+   * are responding but 150 seconds pass with no messages, it stops waiting. A message that reaches
+   * the service nodes late is handled late, so it may be out of order. If the handler falls behind,
+   * fetching pauses so that the storage doesn't overflow.
    *
    * Each call to `consume` retries the messages that previously failed to decode, so that a new
    * version of your app can handle them. These retries only run when no other messages are waiting.

@@ -116,15 +116,14 @@ export async function sealEnvelope(
 }
 
 /**
- * Decrypts the payload of a message. This function does not detect replays.
+ * Decrypts the payload of a message. It doesn't detect replays of an unchanged payload.
  *
  * Decryption takes one or two milliseconds for a signed message, and is about 20 times faster for
  * an unsigned one.
  *
  * @returns the payload, and the signer's public key if the message is signed
  * @throws a {@link DecryptionError} if the message is not encrypted, was encrypted with a different
- * key, or was altered. It is also thrown on detecting that someone has re-encrypted signed content
- * to pass it off as a new message.
+ * key, was altered, or is found to contain signed content that someone re-encrypted
  * @throws an {@link InvalidArgumentError} if a key has an invalid length or format
  * @throws an {@link UnsupportedError} if the page is served over plain HTTP, except from localhost
  *

@@ -115,7 +115,7 @@ export interface OutboxEntry {
    * and they don't wait for it.
    */
   readonly ordered?: boolean | undefined
-  /** The {@link OutboxKey.name} of the entry's key, if it was enqueued with a key. */
+  /** The name of the {@link OutboxKey} that the entry was enqueued with, if any. */
   readonly key?: string | undefined
   /** Size of the encoded message in bytes. */
   readonly sizeBytes: number

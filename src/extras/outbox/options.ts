@@ -33,8 +33,8 @@ export interface OutboxComponents {
   }
   /**
    * Where the outbox keeps its entries: {@link indexedDbStorage}, {@link memoryStorage}, or your
-   * own adapter. Don't share a storage between Node.js processes, because two outboxes could end up
-   * sending the same message.
+   * own adapter. Don't use the same storage in multiple Node.js processes, because two outboxes
+   * could end up sending the same message.
    */
   readonly storage: OutboxStorage
   /**

@@ -69,7 +69,10 @@ export interface OutboxStorage {
   message(id: string): Promise<OutboxMessage | undefined>
   /** Deletes entries and their content. */
   remove(ids: readonly string[]): Promise<void>
-  /** Releases all resources. The storage can still be used afterwards, and then closed again. */
+  /**
+   * Releases all resources. If you use the storage again afterwards, it reopens, and you need to
+   * close it again.
+   */
   close(): Promise<void>
 }
 

@@ -137,22 +137,21 @@ export interface SyncOptions {
    */
   readonly servedRangeMs?: number | undefined
   /**
-   * The timeout for a whole session, including its transfers. Defaults to an idle timeout of 120 s,
-   * which restarts whenever the session makes progress. A value that you set is a hard limit.
+   * A hard time limit for a whole session, including its transfers, in milliseconds. If omitted, a
+   * session has an idle timeout of 120 s instead, which restarts whenever it makes progress.
    */
   readonly timeoutMs?: number | undefined
   /**
-   * How long to wait for each payload from the peer. Defaults to an idle timeout of 15 s, which
-   * restarts whenever the exchange makes progress. A value that you set is a hard limit.
+   * A hard time limit on the wait for each payload from the peer, in milliseconds. If omitted, an
+   * idle timeout of 15 s applies instead, which restarts whenever the exchange makes progress.
    */
   readonly replyTimeoutMs?: number | undefined
   /**
-   * How long to wait for the peer to transfer the next message, in milliseconds. When this time is
-   * up, the missing messages are requested from store nodes instead.
-   *
-   * Defaults to an idle timeout of 3 s, which restarts whenever the transfer makes progress. If you
-   * set a value, each message must arrive within that time, even if the transfer is making
+   * A hard time limit on the wait for each message that the peer transfers, in milliseconds. If
+   * omitted, an idle timeout of 3 s applies instead, which restarts whenever the transfer makes
    * progress.
+   *
+   * After a timeout, the missing messages are requested from store nodes.
    */
   readonly transferIdleMs?: number | undefined
   /**

@@ -5,7 +5,7 @@ import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 import { isOnTopic, NEEDS, READ, type Topic, toKey, toNeedKey } from '../topics.ts'
 import { assertStorage, visitStorage } from './visit-storage.ts'
 
-/** A summary of the data that a storage holds for one topic, as returned by {@link listTopics}. */
+/** A summary of the data stored for one topic, as returned by {@link listTopics}. */
 export interface StoredTopic {
   readonly contentTopic: string
   /** The pubsub topic, if the channel was opened with the `pubsubTopic` option. */

@@ -54,10 +54,10 @@ export interface ChannelMessage<T> {
    * - `unknown` or `failed`: why the message has this status.
    * - `published`: why no store node has stored the message, for example because the upload was too
    *   slow.
-   * - `stored`: the service node that accepted the message was not connected to other service
-   *   nodes, so their users may not receive it.
-   * - `sending`: what is delaying the message. For example, it may be held up by a service node's
-   *   response or by an earlier message, or be waiting for a connection or a rate limit proof.
+   * - `stored`: a warning that the message may not reach users of other service nodes, because the
+   *   node that accepted it wasn't connected to them.
+   * - `sending`: what is delaying the message, such as a service node's response, an earlier
+   *   message, or a missing connection or rate limit proof.
    */
   readonly reason?: string | undefined
   /**

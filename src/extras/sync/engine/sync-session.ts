@@ -71,8 +71,8 @@ export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 1
 /** Options for creating a {@link SyncSession}. */
 export interface SyncSessionInit {
   /**
-   * The index of local messages. If messages are added or pruned while the session is in progress,
-   * it may not notice those changes.
+   * The index of local messages. The session may not notice messages that are added or pruned while
+   * it is running.
    */
   readonly index: SyncIndex
   /** The topic filter that selects which messages to reconcile. */
