@@ -132,7 +132,7 @@ export const ERROR_CODES = {
 /** One of the {@link ERROR_CODES}. */
 export type ErrorCode = keyof typeof ERROR_CODES
 
-/** The base class of all errors thrown by this package. */
+/** Base class of all errors of this package. */
 export abstract class WakuLightError extends Error {
   abstract override readonly name: string
   /** Identifies the kind of error. */
@@ -230,7 +230,7 @@ export interface PeerFailure {
 export class NoUsablePeerError extends WakuLightError {
   override readonly name: string = 'NoUsablePeerError'
   override readonly code = 'ERR_NO_USABLE_PEER'
-  /** The error for each service node. */
+  /** The reason for each node. */
   readonly failures: readonly PeerFailure[]
 
   /**
@@ -369,7 +369,7 @@ export class ClosedError extends WakuLightError {
   }
 }
 
-/** A query could not read the history to the end. */
+/** The history could not be read to its end. */
 export class IncompleteHistoryError extends WakuLightError {
   override readonly name: string = 'IncompleteHistoryError'
   override readonly code = 'ERR_INCOMPLETE_HISTORY'

@@ -24,7 +24,7 @@ export interface MessageIdRange {
 
 /** The remaining message quota for an epoch. */
 export interface Quota {
-  /** The number of proofs that can still be generated in this epoch. */
+  /** How many proofs can still be made in this epoch. */
   readonly remaining: number
   /**
    * The time at which proofs become available again, in milliseconds since the Unix epoch. Only set

@@ -16,7 +16,7 @@ export interface ProverOptions {
    * The contents of a logos-delivery keystore file, as a string, bytes, a `File` or parsed JSON.
    */
   readonly keystore: string | object
-  /** The password that decrypts the keystore. */
+  /** The password of the keystore. */
   readonly password: string
   /**
    * The URL of the folder that holds the prover's files, as written by the `waku-light-rln`

@@ -44,7 +44,7 @@ export interface Prover {
   }): Promise<{ readonly waitUntilMs: number } | undefined>
   /** Returns the remaining quota for the current epoch. The quota is shared by all tabs. */
   quota(nowMs?: number): Promise<Quota>
-  /** Stops the worker. Pending calls and any later calls are rejected. */
+  /** Ends the worker, and rejects pending and later calls. */
   close(): void
 }
 

@@ -6,7 +6,7 @@ import { poseidon2 } from 'poseidon-lite/poseidon2'
 import { writer } from 'protons-runtime'
 import { fromLittleEndian, ORDER, toLittleEndian } from './field.ts'
 
-/** The fields of a message that a rate limit proof covers. */
+/** The fields of a message that a proof covers. */
 export interface ProvedMessage {
   /** The payload exactly as it is sent, after any encryption. */
   readonly payload: Uint8Array

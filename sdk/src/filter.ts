@@ -39,12 +39,12 @@ export class Filter implements IFilter {
     this.#getSession = getSession
   }
 
-  /** Starts any subscriptions that were created before the light node was started. */
+  /** Starts the subscriptions that were made before the node was started. */
   async start(): Promise<void> {
     await this.#open([...this.#entries.keys()])
   }
 
-  /** Suspends all subscriptions until the next call to `start()`. */
+  /** Suspends all subscriptions until the next start. */
   async stop(): Promise<void> {
     this.carryOver()
     this.suspend()

@@ -1,5 +1,5 @@
 /**
- * `waku-light-sdk`: the API of `@waku/sdk` 0.0.36, implemented on top of waku-light.
+ * `waku-light-sdk`: the API of `@waku/sdk` 0.0.36, on top of waku-light.
  *
  * @packageDocumentation
  */

@@ -46,16 +46,13 @@ export class LightPush implements ILightPush {
     this.#settings = settings
   }
 
-  /** Does nothing, because this client has no background tasks. */
+  /** Does nothing, because nothing runs in the background. */
   start(): void {}
 
   /** Does nothing, like {@link LightPush.start}. */
   stop(): void {}
 
-  /**
-   * Publishes a message. The promise only resolves after all retries have finished, so the result
-   * is final.
-   */
+  /** Publishes a message. All retries happen before it resolves, so the result is final. */
   async send(
     encoder: IEncoder,
     message: IMessage,

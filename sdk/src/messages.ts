@@ -17,7 +17,7 @@ import { encodeProto, toProto } from './proto.ts'
 import { refuse } from './routing.ts'
 import { warn } from './unsupported.ts'
 
-/** A received message. */
+/** A message that was received. */
 export class DecodedMessage implements IDecodedMessage {
   pubsubTopic: string
   contentTopic: string
@@ -108,13 +108,13 @@ export class Decoder extends Topic implements IDecoder<IDecodedMessage> {
   }
 }
 
-/** Creates an {@link Encoder} without requiring a light node. */
+/** Creates an {@link Encoder} without a node. */
 export function createEncoder(options: EncoderOptions): Encoder {
   const { contentTopic, ephemeral, routingInfo, metaSetter } = options
   return new Encoder(contentTopic, ephemeral, routingInfo, metaSetter)
 }
 
-/** Creates a {@link Decoder} without requiring a light node. */
+/** Creates a {@link Decoder} without a node. */
 export function createDecoder(contentTopic: string, routingInfo: IRoutingInfo): Decoder {
   return new Decoder(contentTopic, routingInfo)
 }

@@ -54,7 +54,7 @@ export class Session {
     this.#keepConnected().catch(() => {}) // Only closing ends it.
   }
 
-  /** A signal that is aborted when the session is closed. */
+  /** Aborted when the session is closed. */
   get signal(): AbortSignal {
     return this.#closing.signal
   }
@@ -64,7 +64,7 @@ export class Session {
     return this.node.state.status !== 'incompatible' || this.#settings.peerDiscovery.length > 0
   }
 
-  /** Returns whether any connected service node offers the given service. */
+  /** True if a connected node offers the service. */
   offers(service: Service): boolean {
     return this.node.state.services.includes(service)
   }

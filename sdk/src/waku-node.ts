@@ -43,7 +43,7 @@ const CONNECTED_WAIT_MS = 10_000
 /**
  * Creates a light node with the API of `@waku/sdk`, and starts it unless `autoStart` is false.
  *
- * @throws an {@link InvalidArgumentError} if an option is invalid
+ * @throws an {@link InvalidArgumentError} for invalid options
  */
 export async function createLightNode(options?: CreateNodeOptions): Promise<LightNode> {
   const settings = toSettings(options ?? {})

@@ -1,4 +1,4 @@
-/** Returns the current Unix time in nanoseconds. */
+/** Returns the Unix time in nanoseconds. */
 export type Clock = () => bigint
 
 /** The system clock, with millisecond precision. */

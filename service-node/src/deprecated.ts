@@ -4,7 +4,7 @@ import type { SourceState, StoreClient, StoreProgress } from 'waku-light/store'
 
 /** Deprecated names for service node options. */
 export interface DeprecatedOptions {
-  /** @deprecated Use `database` instead. */
+  /** @deprecated Use `database`. */
   readonly databaseFile?: string
   /**
    * @deprecated Use `handshakeTimeoutMs` instead. `metadataTimeoutMs` only limits the metadata
@@ -15,7 +15,7 @@ export interface DeprecatedOptions {
 
 /** Deprecated names for the `resume` options. */
 export interface DeprecatedResumeOptions {
-  /** @deprecated Use `intervalMs` instead. */
+  /** @deprecated Use `intervalMs`. */
   readonly markIntervalMs?: number
 }
 

@@ -1,4 +1,4 @@
-/** The error codes of {@link ServiceNodeError}. */
+/** Codes of {@link ServiceNodeError}. */
 export type ServiceNodeErrorCode =
   | 'ERR_DATABASE_IN_USE'
   | 'ERR_DATABASE'
@@ -8,7 +8,7 @@ export type ServiceNodeErrorCode =
 /** Thrown when the service node can't start or its database fails. */
 export class ServiceNodeError extends Error {
   override readonly name = 'ServiceNodeError'
-  /** Identifies the kind of error. Codes are stable across releases. */
+  /** Identifies the kind of error. Does not change between releases. */
   readonly code: ServiceNodeErrorCode
 
   constructor(code: ServiceNodeErrorCode, message: string, options?: { cause?: unknown }) {

@@ -153,7 +153,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly maxPageBytes?: number
   /** Limits for the filter service. */
   readonly filter?: FilterOptions
-  /** If true, the service node accepts pushes even when it has no relay peer. */
+  /** Accept pushes even if there is no relay peer. */
   readonly standalone?: boolean
   /**
    * The service node's private key. Defaults to the key in `keyFile`, or to a newly generated key
@@ -165,10 +165,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * can also use a file that contains a hex-encoded logos-delivery `--nodekey`.
    */
   readonly keyFile?: string
-  /**
-   * The certificate and private key for `/tls/ws` addresses, as PEM strings. The key must not have
-   * a passphrase.
-   */
+  /** Certificate and private key for `/tls/ws` addresses, as PEM text. The key must not have a passphrase. */
   readonly tls?: { readonly cert: string; readonly key: string }
   /**
    * The host and port on which to serve `GET /health` and `GET /metrics`. If you omit this option,
@@ -276,7 +273,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
 /** Options for syncing stored messages with peers. */
 export interface SyncOptions {
   /**
-   * The interval between sync sessions, in milliseconds. Each session uses a randomly chosen peer.
+   * Time between sync sessions, in milliseconds. Each session is with a random peer.
    *
    * @default 300000
    */

@@ -54,7 +54,7 @@ export interface OutgoingMessage {
    * that the payload doesn't use Waku's encryption.
    */
   readonly version?: number | undefined
-  /** If true, store nodes don't store the message. @default false */
+  /** True if store nodes must not store the message. @default false */
   readonly ephemeral?: boolean | undefined
 }
 
@@ -91,7 +91,7 @@ export interface PresenceStore {
   ): Promise<readonly boolean[]>
 }
 
-/** The dependencies of a {@link LightPushClient}. You can simply pass a light node. */
+/** The dependencies of a {@link LightPushClient}. A light node is enough. */
 export interface LightPushComponents extends ClientComponents {
   /**
    * The store client to use for `confirm: 'stored'`. Overrides {@link LightPushClientInit.store}.

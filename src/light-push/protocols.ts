@@ -11,11 +11,11 @@ import {
 import { ProtocolViolationError } from '../errors.ts'
 import type { PushOutcome, PushReason, PushStatus } from './result.ts'
 
-/** Encodes requests and decodes responses for one version of the light push protocol. */
+/** A version of the light push protocol. */
 export interface LightPushProtocol {
   /** The protocol id. */
   readonly protocol: string
-  /** Encodes a request to publish an already encoded message. */
+  /** Encodes the request to publish an encoded message. */
   encode(
     requestId: string,
     pubsubTopic: string,

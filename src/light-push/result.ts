@@ -111,7 +111,7 @@ export interface PushResult extends Partial<PreparedMessage> {
    * reported a number, this is the largest.
    */
   readonly relayPeerCount?: number | undefined
-  /** All attempts, in the order they finished. */
+  /** All attempts in the order in which they ended. */
   readonly attempts: readonly PushAttempt[]
   /**
    * The reason why the message wasn't published: a timeout, an abort, no usable service node, a

@@ -1,6 +1,5 @@
 /**
- * `waku-light/node`: the light node, which connects to service nodes. This is the only entry point
- * that bundles all of libp2p.
+ * `waku-light/node`: a light node, which connects to service nodes. Only this subpath contains all of libp2p.
  *
  * @packageDocumentation
  */

@@ -104,12 +104,12 @@ export interface PageOptions
    * @default 20
    */
   readonly size?: number | undefined
-  /** Returns the page that ends just before this cursor, time or message. */
+  /** Selects the page that ends just before this cursor, time or message. */
   readonly before?: PageTarget | null | undefined
   /** Selects the page that starts just after this cursor or message, or at this time. */
   readonly after?: PageTarget | null | undefined
   /**
-   * Returns a page centred on this cursor, time or message. If there aren't enough messages on one
+   * Selects a page centred on this cursor, time or message. If there aren't enough messages on one
    * side, the page is filled with more from the other.
    */
   readonly around?: PageTarget | null | undefined
@@ -173,8 +173,7 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    */
   readonly intervalMs?: number | undefined
   /**
-   * How far back from the newest message to look for late arrivals, in milliseconds.
-   *
+   * How far before the newest message to look for messages that arrive late, in milliseconds.
    * @default 30000
    */
   readonly overlapMs?: number | undefined

@@ -88,7 +88,9 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
   it('has a summary for each method of the clients, even if its first overload is hidden', () => {
     const offered = complete(`import { LightPushClient, StoreClient } from 'waku-light'
       import { FilterClient } from 'waku-light/filter'
-      LightPushClient.prototype.|push; StoreClient.prototype.|page; FilterClient.prototype.|subscribe`)
+      LightPushClient.prototype.|push
+      StoreClient.prototype.|page
+      FilterClient.prototype.|subscribe`)
     expect(offered.map(({ name }) => name)).to.include.members(['push', 'follow', 'subscribe'])
     expect(offered.filter(({ isStruck, summary }) => !isStruck && summary === '')).to.deep.equal([])
   })

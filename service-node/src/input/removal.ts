@@ -23,7 +23,7 @@ export type RemoveTarget = TopicRange | string | Uint8Array | readonly (string |
 
 /** Options for {@link ServiceNode.remove}. */
 export interface RemoveOptions {
-  /** If true, the messages are counted but not removed. @default false */
+  /** Count the messages without removing them. @default false */
   readonly dryRun?: boolean | undefined
 }
 

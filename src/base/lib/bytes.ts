@@ -4,16 +4,15 @@ import { equals } from 'uint8arrays/equals'
 import { InvalidArgumentError } from '../../errors.ts'
 import { isBytes } from './checks.ts'
 
-/** Converts bytes to a lowercase hex string. */
+/** Formats bytes as lower-case hexadecimal digits. */
 export function toHex(bytes: Uint8Array): string {
   return bytesToHex(bytes)
 }
 
 /**
- * Converts a hex string, in upper or lower case, to bytes.
+ * Parses hexadecimal digits, upper or lower case.
  *
- * @throws an {@link InvalidArgumentError} if the string has an odd length or contains a character
- * that isn't a hex digit
+ * @throws an {@link InvalidArgumentError} for an odd number of digits, or any other character
  */
 export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   if (typeof text !== 'string' || text.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(text)) {

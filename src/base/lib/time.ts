@@ -55,7 +55,7 @@ export function toNanoseconds(time: TimeInput, parameter: string): bigint {
 /**
  * Converts milliseconds since the Unix epoch to nanoseconds. Drops fractions of a millisecond.
  *
- * @throws an {@link InvalidArgumentError} if the argument isn't a finite number
+ * @throws an {@link InvalidArgumentError} unless it is a finite number
  */
 export function fromMilliseconds(milliseconds: number): bigint {
   if (!Number.isFinite(milliseconds)) {

@@ -7,7 +7,7 @@ import type { Codec } from './codec.ts'
 /** The type of the `codec` option in code that works both with and without a codec. */
 export type MaybeCodec = Partial<Codec<unknown, never>>
 
-/** Resolves to `Typed` for a call with a codec, and to `Plain` for a call without a codec. */
+/** `Typed` for a call with a codec, and `Plain` for one without. */
 export type IfCodec<C, Typed, Plain> = C extends unknown
   ? MaybeCodec extends C
     ? Plain

@@ -41,7 +41,7 @@ export interface EncodedContent {
 /** The decoded content of a message, as returned by a codec. */
 export interface DecodedContent<T> {
   readonly data: T
-  /** The author's public key, if the message is signed. */
+  /** Public key of the author, if the message is signed. */
   readonly signer?: Uint8Array | undefined
   /**
    * When the message was written, in nanoseconds since the Unix epoch. Only set if the time is

@@ -33,7 +33,7 @@ type IdentifiedFields = Pick<WakuMessage, 'meta' | 'payload' | 'version' | 'time
   readonly erased?: Identity | undefined
 }
 
-/** Identifies a message and all its duplicates. */
+/** Identifies a message across its copies. */
 export interface Identity {
   /** The message's id, which is the same for all its duplicates. */
   readonly id: string

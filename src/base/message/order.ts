@@ -1,7 +1,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { compareBytes, encodeText } from '../lib/bytes.ts'
 
-/** The fields used to sort messages: first by timestamp, then by hash. */
+/** The fields by which messages are sorted: the timestamp, then the hash. */
 export interface SortKey {
   /** The timestamp, in nanoseconds since the Unix epoch. A missing timestamp is treated as 0. */
   readonly timestamp?: bigint | undefined

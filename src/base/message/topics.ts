@@ -21,32 +21,28 @@ export interface Shard {
   readonly shard: number
 }
 
-/**
- * The configuration for automatic sharding, in which the shard is derived from the content topic.
- */
+/** Automatic sharding: the shard is derived from the content topic. */
 export interface AutoSharding {
-  /** The network's cluster id, from 0 to 65535. */
+  /** The network's cluster id, 0 to 65535. */
   readonly clusterId: number
   /**
    * The ids of all the network's shards, each from 0 to 1023. The order matters, because each
    * content topic is mapped to a position in this list.
    */
   readonly shards: readonly number[]
-  /** @deprecated Use `shards` instead. */
+  /** @deprecated Use `shards`. */
   readonly shardCount?: number | undefined
 }
 
-/**
- * The configuration for static sharding, in which the application chooses its own pubsub topics.
- */
+/** Static sharding: the application chooses its pubsub topics. */
 export interface StaticSharding {
-  /** The network's cluster id, from 0 to 65535. */
+  /** The network's cluster id, 0 to 65535. */
   readonly clusterId: number
   /** The pubsub topics in use. If there is only one, all calls use it by default. */
   readonly pubsubTopics: readonly string[]
 }
 
-/** Describes a network: its cluster, and how its traffic is divided into pubsub topics. */
+/** The cluster of a network, and how its traffic is divided into pubsub topics. */
 export type NetworkConfig = AutoSharding | StaticSharding
 
 const MAX_CLUSTER_ID = 0xffff
@@ -137,7 +133,7 @@ const hashToNumber = /* @__PURE__ */ rememberLast((text) =>
   new DataView(sha256(encodeText(text)).buffer).getBigUint64(24)
 )
 
-/** Returns the pubsub topic for a shard, in the form `/waku/2/rs/{clusterId}/{shard}`. */
+/** Formats the pubsub topic of a shard: `/waku/2/rs/{clusterId}/{shard}`. */
 export function formatPubsubTopic({ clusterId, shard }: Shard): string {
   return `/waku/2/rs/${clusterId}/${shard}`
 }

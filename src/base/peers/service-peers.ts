@@ -207,10 +207,7 @@ export interface ServicePeers extends DeprecatedServicePeers {
     request: PeerRequest,
     signal: AbortSignal
   ): Promise<PeerResponse & ServicePeer>
-  /**
-   * Calls the listener when service nodes are added or their state may have changed. Returns an
-   * unsubscribe function.
-   */
+  /** Calls a listener when nodes were added or their state may have changed. Returns a function that removes the listener. */
   onChange?(listener: () => void): () => void
   /**
    * Opens a stream for a protocol that exchanges more than one request and response, dialing the
@@ -227,7 +224,7 @@ export interface ServicePeers extends DeprecatedServicePeers {
   openStream?(peer: ServicePeer, protocols: readonly string[], signal: AbortSignal): Promise<Stream>
 }
 
-/** The dependencies of a client. You can simply pass a light node. */
+/** Dependencies of a client. A light node provides them. */
 export interface ClientComponents {
   readonly servicePeers: ServicePeers
 }
@@ -301,7 +298,7 @@ export interface ManagedServicePeers extends ServicePeers {
   readonly discoveryError: Error | undefined
   /** Set if service nodes disagree about the network. See {@link NodeState.networkError}. */
   readonly networkError?: Error | undefined
-  /** The request queues that aren't empty. */
+  /** The queues that are not empty. */
   readonly queues: readonly RequestQueue[]
   /** True while a usable node is connected. */
   readonly isConnected: boolean

@@ -10,13 +10,10 @@ import {
 import { DEFAULT_MAX_COUNT, readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** The protocol id for filter requests. The client opens the stream. */
+/** Protocol id of filter requests. The client opens the stream. */
 export const FILTER_SUBSCRIBE_PROTOCOL = '/vac/waku/filter-subscribe/2.0.0-beta1'
 
-/**
- * The protocol id for filter pushes. The service node opens the stream and writes one frame per
- * message.
- */
+/** Protocol id of filter pushes. The service node opens the stream and writes one frame for each message. */
 export const FILTER_PUSH_PROTOCOL = '/vac/waku/filter-push/2.0.0-beta1'
 
 /** The filter limits of the reference node (logos-delivery). */
@@ -54,9 +51,7 @@ export interface FilterSubscribeRequest {
 
 /** A service node's response to a filter request. */
 export interface FilterSubscribeResponse {
-  /**
-   * The id of the request, or a placeholder (`N/A`) if the service node did not read the request.
-   */
+  /** The id of the request; a placeholder (`N/A`) if the node did not read the request. */
   readonly requestId: string
   /** The status code: 200 on success, or 0 if the service node did not send a code. */
   readonly statusCode: number

@@ -8,7 +8,7 @@ import {
 import { readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
-/** The protocol id of the current version of light push. */
+/** Protocol id of the current version of light push. */
 export const LIGHT_PUSH_3_PROTOCOL = '/vac/waku/lightpush/3.0.0'
 
 /** A light push request, which asks a service node to publish a message. */
@@ -29,7 +29,7 @@ export interface LightPushResponse {
   /** The status code: 200 on success, or 0 if the service node did not send a code. */
   readonly statusCode: number
   readonly statusDesc?: string
-  /** The number of relay peers that the service node sent the message to. */
+  /** How many relay peers the node sent the message to. */
   readonly relayPeerCount?: number
 }
 

@@ -49,7 +49,7 @@ export interface StoreQueryResponse {
   readonly statusDesc?: string
   /** The encoded entries. See {@link decodeWakuMessageKeyValue}. */
   readonly messages: readonly Uint8Array<ArrayBuffer>[]
-  /** The cursor for the next page (32 bytes). Absent on the last page. */
+  /** The cursor of the next page, 32 bytes. Absent on the last page. */
   readonly paginationCursor?: Uint8Array<ArrayBuffer>
 }
 

@@ -116,7 +116,7 @@ export type ArrivalEvent = [
   messages?: readonly ArchivedMessage[] | undefined
 ]
 
-/** The archive that channels use. It also keeps a {@link Receipt} for each message. */
+/** The archive of channels, which also keeps a {@link Receipt} of each message. */
 export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
   /**
    * Returns receipts (the records of each message's arrival) in order of arrival. If you omit the

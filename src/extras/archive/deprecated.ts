@@ -6,7 +6,7 @@ export type AdditionListener = (messages: readonly StoredMessage[]) => void
 
 /** Methods from an earlier release that this package's archives still provide. */
 export interface EarlierArchiveMethods {
-  /** @deprecated Use {@link Archive.onAdd} instead. */
+  /** @deprecated Use {@link Archive.onAdd}. */
   subscribe(listener: AdditionListener, options?: ArchiveCallOptions): () => void
 }
 

@@ -39,11 +39,7 @@ import { walkMessages } from './walk-chunks.ts'
 
 /** Options for {@link createIndexedDbArchive}. */
 export interface IndexedDbArchiveOptions {
-  /**
-   * How long to wait for another tab to close an older version of the database, in milliseconds.
-   *
-   * @default 10000
-   */
+  /** How long to wait until another tab closes an older version of the database, in milliseconds. @default 10000 */
   readonly timeoutMs?: number | undefined
   /** Aborts the attempt to open the archive. */
   readonly signal?: AbortSignal | undefined
@@ -54,7 +50,7 @@ export interface IndexedDbArchiveOptions {
   readonly onLost?: ((error: StorageError) => void) | undefined
 }
 
-/** @deprecated Use {@link IndexedDbArchiveOptions} instead. */
+/** @deprecated Use {@link IndexedDbArchiveOptions}. */
 export type IndexedDbArchiveInit = IndexedDbArchiveOptions
 
 /** Default options for {@link createIndexedDbArchive}. */

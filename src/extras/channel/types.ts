@@ -1,6 +1,6 @@
 import type { ChannelMessage } from './view/channel-message.ts'
 
-/** The state of a channel. This object is immutable: each change creates a new one. */
+/** The state of a channel. Immutable: each change creates a new object. */
 export interface ChannelStatus {
   /**
    * How the channel currently receives new messages:
@@ -120,7 +120,7 @@ export type CancelOutcome = 'cancelled' | 'may-have-left' | 'sent'
 
 /** Options for {@link Channel.synced} and {@link Channel.flush}. */
 export interface WaitOptions {
-  /** Aborts the wait. The call rejects with the signal's reason. */
+  /** Ends the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
   /**
    * The maximum time to wait, in milliseconds. Defaults to an idle timeout of one minute, which

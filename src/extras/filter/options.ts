@@ -17,9 +17,7 @@ export interface FilterComponents extends ClientComponents {
    * service node, it immediately subscribes through one of these nodes instead.
    */
   readonly connectedPeers?: readonly string[] | undefined
-  /**
-   * Reports when a service node disconnects, so that its subscription can be renewed immediately.
-   */
+  /** Reports when a service node disconnects, so that its subscription can be renewed at once. */
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
   ): () => void
@@ -35,7 +33,7 @@ export type OwnFilterComponents = ClientComponents &
     readonly streamHost?: StreamHost
   }
 
-/** Selects which messages to receive. */
+/** Which messages to receive. */
 export interface FilterCriteria {
   /** The content topics to subscribe to. There is no limit on the number of topics. */
   readonly contentTopics: readonly string[]
@@ -62,7 +60,7 @@ export type FilterProgress =
    */
   | ProgressEvent<'filter:push-rejected', { readonly peerId: string; readonly error: Error }>
 
-/** The topics that a service node accepted or rejected. */
+/** The topics that a node accepted or refused. */
 export interface FilterNodeTopics {
   readonly peerId: string
   readonly contentTopics: readonly string[]

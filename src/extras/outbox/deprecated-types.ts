@@ -10,7 +10,7 @@ export interface OutboxLocks {
 
 /** Deprecated options for {@link createOutbox}. */
 export interface DeprecatedOutboxOptions {
-  /** @deprecated Use `clock` instead. */
+  /** @deprecated Use `clock`. */
   readonly now?: (() => number) | undefined
   /** @deprecated This option was only intended for tests. */
   readonly random?: (() => number) | undefined

@@ -6,7 +6,7 @@ import { isFinished, type OutboxEntry } from './entry.ts'
 import type { OutboxComponents, OutboxOptions, TabChannel } from './options.ts'
 import type { OutboxStorage } from './storage.ts'
 
-/** @deprecated Use `OutboxComponents['lightPush']` instead. */
+/** @deprecated Use `OutboxComponents['lightPush']`. */
 export interface OutboxLightPush {
   /** Publishes a message. */
   push(
@@ -19,7 +19,7 @@ export interface OutboxLightPush {
   }>
 }
 
-/** @deprecated Use `OutboxComponents['store']` instead. */
+/** @deprecated Use `OutboxComponents['store']`. */
 export interface OutboxStore {
   /** Checks, for each hash, whether a store node has the corresponding message. */
   has(
@@ -28,9 +28,9 @@ export interface OutboxStore {
   ): Promise<boolean[]>
 }
 
-/** @deprecated Use `OutboxComponents['node']` instead. */
+/** @deprecated Use `OutboxComponents['node']`. */
 export interface OutboxNode {
-  /** Calls a listener whenever the connection state changes. */
+  /** Calls a listener when the connection changes. */
   onStateChange(listener: (state: { readonly status: string }) => void): () => void
 }
 
@@ -46,7 +46,7 @@ export interface OutboxInit extends OutboxOptions {
   readonly storage: OutboxStorage
 }
 
-/** @deprecated Use {@link OutboxComponents} instead, which includes the storage. */
+/** @deprecated Use {@link OutboxComponents}, which includes the storage. */
 export interface DeprecatedOutboxComponents {
   readonly lightPush: OutboxLightPush
   readonly store?: OutboxStore | undefined

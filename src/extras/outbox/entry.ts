@@ -67,7 +67,7 @@ export interface SentMessage extends PreparedMessage {
    * @internal
    */
   readonly skewMs?: number | undefined
-  /** The peer ids of the service nodes that accepted the message. */
+  /** Peer ids of the nodes that accepted the message. */
   readonly acceptedBy?: readonly string[] | undefined
   /** True if a store node has the message. */
   readonly isStored?: boolean | undefined
@@ -171,7 +171,7 @@ export interface OutboxEntry {
   readonly finishedAtMs?: number | undefined
 }
 
-/** A message to publish. The outbox sets the timestamp when it sends the message. */
+/** A message to publish. The outbox sets its timestamp when it sends it. */
 export interface OutboxMessage {
   /** The content topic to publish on, in the form `/{application}/{version}/{name}/{encoding}`. */
   readonly contentTopic: string

@@ -64,7 +64,7 @@ export interface Outbox {
    * when the browser comes online or the page becomes visible.
    */
   retryNow(): void
-  /** @deprecated Use {@link Outbox.retryNow} instead. */
+  /** @deprecated Use {@link Outbox.retryNow}. */
   kick(): void
   /**
    * Reloads all of the outbox's entries from its storage. Browser tabs that share an outbox notify

@@ -60,7 +60,7 @@ export interface OutboxStorage {
   put(entry: OutboxEntry, dropContent: boolean): Promise<unknown>
   /** Returns all entries, ordered by `seq`. */
   entries(): Promise<OutboxEntry[]>
-  /** Returns the entry with this id, if it exists. */
+  /** Returns one entry, if it exists. */
   entry(id: string): Promise<OutboxEntry | undefined>
   /**
    * Returns the message that belongs to an entry, unless it has been deleted (see `dropContent` in

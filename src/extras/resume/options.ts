@@ -64,7 +64,7 @@ export const RESUME_DEFAULTS = {
   intervalMs: 60_000,
   pollIntervalMs: 5_000,
   maxNodes: 3,
-  /** @deprecated Use `lateArrivalMs` instead. */
+  /** @deprecated Use `lateArrivalMs`. */
   healingMs: 3_900_000,
   /** @deprecated Successive comparisons with the store now overlap by one minute. */
   overlapMs: 20_000,

@@ -72,7 +72,7 @@ type SubscribeArguments = [
 
 /** A subscription created by a {@link Receiver}. */
 export interface ReceiverSubscription {
-  /** The current state. It is immutable, so each change creates a new object. */
+  /** The current state. Immutable: each change creates a new object. */
   readonly state: ReceiverState
   /**
    * Calls a listener whenever {@link ReceiverSubscription.state} changes, until the subscription

@@ -28,12 +28,9 @@ import { TopicGroup } from './topic-group.ts'
 
 /** Keeps an archive complete by storing live messages and fetching any that were missed. */
 export interface Resume extends DeprecatedResumeMethods {
-  /** The current state. It is immutable, so each change creates a new object. */
+  /** The current state. Immutable: each change creates a new object. */
   readonly state: ResumeState
-  /**
-   * Calls a listener whenever {@link Resume.state} changes. Returns a function that removes the
-   * listener.
-   */
+  /** Calls a listener when {@link Resume.state} has changed; returns a function that removes it. */
   onStateChange(listener: (state: ResumeState) => void): () => void
   /**
    * Calls a listener with each ephemeral message that a service node pushes while `follow` is

@@ -6,10 +6,10 @@ import type { LookupOptions } from '../../store/options.ts'
 import type { SyncReplyOptions } from './engine/reply.ts'
 import type { SyncArchive, SyncComponents, SyncOptions, SyncPlatform } from './options.ts'
 
-/** @deprecated Use {@link SyncReplyOptions} instead. */
+/** @deprecated Use {@link SyncReplyOptions}. */
 export type AnswerTuning = Omit<SyncReplyOptions, 'tellAgain'>
 
-/** @deprecated Use `SyncComponents['store']` instead. */
+/** @deprecated Use `SyncComponents['store']`. */
 export interface SyncStore {
   /** Fetches messages by hash. */
   lookup(
@@ -46,14 +46,14 @@ export interface SyncInit extends SyncOptions {
   readonly archive:
     | SyncArchive
     | (Omit<SyncArchive, 'onAdd'> & {
-        /** @deprecated Use `onAdd` instead. */
+        /** @deprecated Use `onAdd`. */
         subscribe: SyncArchive['onAdd']
       })
-  /** @deprecated Use fake timers in your tests instead. */
+  /** @deprecated Use fake timers in tests. */
   readonly now?: (() => number) | undefined
   /** @deprecated Mock `Math.random` in your tests instead. */
   readonly random?: (() => number) | undefined
-  /** @deprecated Use fake timers in your tests instead. */
+  /** @deprecated Use fake timers in tests. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
   /** @deprecated No longer needed, because sync uses `navigator.locks`. */
   readonly locks?: SyncLocks | null | undefined
@@ -61,7 +61,7 @@ export interface SyncInit extends SyncOptions {
   readonly visibility?: SyncVisibility | null | undefined
 }
 
-/** @deprecated Use {@link SyncComponents} instead, which includes the archive. */
+/** @deprecated Use {@link SyncComponents}, which includes the archive. */
 export interface DeprecatedSyncComponents extends Pick<SyncComponents, 'node'> {
   readonly store?: SyncStore | undefined
 }

@@ -4,7 +4,7 @@ import type { SyncWindow } from './engine/sync-session.ts'
 /** This node's role in a sync session, which depends on which side started the session. */
 export type SyncRole = 'initiator' | 'responder'
 
-/** The result of a sync session. */
+/** The result of a session. */
 export interface SyncResult {
   readonly peerId: string
   readonly role: SyncRole
@@ -76,7 +76,7 @@ export type SyncProgress =
   | ProgressEvent<'sync:end', SyncResult>
   | ProgressEvent<'sync:failed', { readonly peerId?: string; readonly error: unknown }>
 
-/** The reason why a sync session dropped a message that it received. */
+/** Why a received message was dropped. */
 export type SyncRejection =
   /** The message is malformed, is ephemeral, or has no content topic. */
   | 'invalid'

@@ -6,7 +6,7 @@ import type { DecodedPage } from '../paging/decoded-page.ts'
 
 /** Options for {@link createFeed}. */
 export interface FeedOptions<T> extends Pick<FollowOptions, 'filter' | 'strategy'> {
-  /** The codec that decodes payloads into your data. Messages that fail to decode are skipped. */
+  /** Turns payloads into your data. Messages that it cannot decode are skipped. */
   readonly codec: Codec<T, never>
   /**
    * The number of messages to load initially and on each `loadOlder` call, up to 1,000.

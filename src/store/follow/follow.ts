@@ -31,7 +31,7 @@ const SLOW_MS = 20_000
 /** Catching up in steps goes on while each step is this much shorter than the one before. */
 const MIN_GAIN_MS = 1_000
 
-/** The progress events of {@link StoreClient.follow}. Later versions may add new event types. */
+/** Progress events of {@link StoreClient.follow}. Later versions may add new kinds. */
 export type FollowProgress =
   | StoreProgress
   /**

@@ -63,7 +63,7 @@ export function toUnverifiable<Page extends MessagePage>(page: Page): Page {
   return { ...page, completeness, isUnverifiable: true }
 }
 
-/** The progress events of {@link StoreClient} calls. Later versions may add new event types. */
+/** Progress events of {@link StoreClient} calls. Later versions may add new kinds. */
 export type StoreProgress =
   | ProgressEvent<
       'store:page',

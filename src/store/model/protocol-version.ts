@@ -98,8 +98,7 @@ export interface StoreProtocol {
    */
   decode(bytes: Uint8Array<ArrayBuffer>, context: PageContext): RawPage
   /**
-   * Returns the timestamp and hash that store nodes sort a message by. Older protocol versions use
-   * a digest instead of the hash.
+   * Returns the timestamp and hash by which nodes sort a message. Older versions use a digest instead of the hash.
    */
   sortKey(message: StoredMessage): SortKey
 }

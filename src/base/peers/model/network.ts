@@ -18,7 +18,7 @@ export type Network = NetworkConfig & {
   readonly discovery?: readonly NodeSource[] | undefined
 }
 
-/** A source for discovering service nodes. */
+/** Finds service nodes. */
 export interface NodeSource {
   /** The name of the source, such as its URL. It is shown in {@link LightNode.peers}. */
   readonly name: string
@@ -38,7 +38,7 @@ export interface FoundNode {
    * record instead.
    */
   readonly peerId: string
-  /** The node's multiaddrs, each ending with its peer id. */
+  /** Multiaddrs that end with the peer id. */
   readonly multiaddrs: readonly string[]
   /** The node's cluster, if the source knows it. */
   readonly clusterId?: number | undefined
@@ -46,6 +46,6 @@ export interface FoundNode {
   readonly shards?: readonly number[] | undefined
   /** The services that the node offers, if the {@link NodeSource} that found it knows them. */
   readonly services?: readonly Service[] | undefined
-  /** The reason why the node must not be used, such as a forged record. */
+  /** Why the node must not be used, such as a forged record. */
   readonly error?: Error | undefined
 }

@@ -17,7 +17,7 @@ import { migrateMark, withCoverage } from './marks.ts'
 import type { Progress } from './progress.ts'
 import type { ResumeArchive, ResumeFollowOptions, ResumePage, ResumeStore } from './types.ts'
 
-/** @deprecated Use {@link ResumeOptions} instead. */
+/** @deprecated Use {@link ResumeOptions}. */
 export type ResumeInit = ResumeOptions
 
 /**

@@ -26,7 +26,7 @@ export type ResumeArchive = Pick<Archive, 'putMany' | 'has' | 'getMark' | 'walkK
 /** @deprecated Use `MessagePage` from `waku-light/store` instead. */
 export type ResumePage = MessagePage & Partial<Pick<SourcesPage, 'sources'>>
 
-/** @deprecated Use `ResumeComponents['store']` instead. */
+/** @deprecated Use `ResumeComponents['store']`. */
 export interface ResumeStore {
   /** Reads history page by page. */
   queryPages(criteria: StoreCriteria, options: WalkOptions): AsyncIterable<ResumePage>
@@ -56,7 +56,7 @@ export interface ResumeCounts {
   readonly missing: number
 }
 
-/** @deprecated Use `resume.state` instead. */
+/** @deprecated Use `resume.state`. */
 export interface ResumeDone extends ResumeCounts {
   readonly status: 'done'
   readonly resumedFrom: bigint
@@ -86,13 +86,13 @@ export interface ResumeBusy {
   readonly status: 'busy'
 }
 
-/** @deprecated Use `resume.state` instead. */
+/** @deprecated Use `resume.state`. */
 export type ResumeResult = ResumeDone | ResumeFailed | ResumeBusy
 
-/** @deprecated Use `resume.onStateChange` instead. */
+/** @deprecated Use `resume.onStateChange`. */
 export type ResumeStage = 'walk' | 'recheck' | 'gap' | 'tail'
 
-/** @deprecated Use `resume.onStateChange` and `archive.onAdd` instead. */
+/** @deprecated Use `resume.onStateChange` and `archive.onAdd`. */
 export type ResumeProgress =
   | ProgressEvent<'resume:started', TimeRange & { readonly gap?: TimeRange }>
   | ProgressEvent<
@@ -109,7 +109,7 @@ export type ResumeProgress =
 /** Options for {@link Resume.follow}. */
 export interface ResumeFollowOptions {
   readonly signal?: AbortSignal | undefined
-  /** @deprecated Use `resume.onStateChange` instead. */
+  /** @deprecated Use `resume.onStateChange`. */
   readonly onProgress?: ((event: ResumeProgress) => void) | undefined
   /** @deprecated Pass a large `pollIntervalMs` to `createResume` instead. */
   readonly tail?: boolean | undefined
@@ -123,25 +123,25 @@ export interface ResumeFollowOptions {
 
 /** Deprecated options for `createResume`. */
 export interface DeprecatedResumeOptions {
-  /** @deprecated Use `lateArrivalMs` instead. */
+  /** @deprecated Use `lateArrivalMs`. */
   readonly healingMs?: number | undefined
   /**
    * @deprecated Successive comparisons of the archive with the store nodes already overlap by one
    * minute, so a value below one minute has no effect.
    */
   readonly overlapMs?: number | undefined
-  /** @deprecated Use `maxNodes` instead. */
+  /** @deprecated Use `maxNodes`. */
   readonly walker?: WalkStrategy<SourcesPage> | undefined
   /**
    * @deprecated No longer needed, because the page size is reduced automatically when pages are too
    * large.
    */
   readonly pageLimit?: number | undefined
-  /** @deprecated Use `clock` instead. */
+  /** @deprecated Use `clock`. */
   readonly now?: (() => number) | undefined
   /** @deprecated Mock `Math.random` in your tests instead. */
   readonly random?: (() => number) | undefined
-  /** @deprecated Use fake timers in your tests instead. */
+  /** @deprecated Use fake timers in tests. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
   /**
    * @deprecated No longer needed, because {@link createResume} uses the platform's Web Locks API.
@@ -151,13 +151,13 @@ export interface DeprecatedResumeOptions {
 
 /** Deprecated methods of `Resume`. */
 export interface DeprecatedResumeMethods {
-  /** @deprecated Gaps are now filled automatically. To fetch older messages, use `loadOlder`. */
+  /** @deprecated Gaps are filled automatically. For older messages, use `loadOlder`. */
   fillGap(
     gap: { readonly from: TimeInput; readonly to: TimeInput },
     options?: CallOptions<ResumeProgress>
   ): Promise<ResumeResult>
-  /** @deprecated Use `state.gaps` instead. */
+  /** @deprecated Use `state.gaps`. */
   gaps(options?: { readonly signal?: AbortSignal }): Promise<TimeRange[]>
-  /** @deprecated Use `state.checkedUntil` instead. */
+  /** @deprecated Use `state.checkedUntil`. */
   coveredUntil(options?: { readonly signal?: AbortSignal }): Promise<bigint | undefined>
 }

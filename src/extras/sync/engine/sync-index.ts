@@ -15,13 +15,13 @@ import {
   KEY_WORDS
 } from './entries.ts'
 
-/** The pubsub topic and content topic of a message. */
+/** The topics of a message. */
 export interface SyncTopics {
   readonly pubsubTopic: string
   readonly contentTopic: string
 }
 
-/** Selects messages by topic. An empty list matches all topics. */
+/** Selects messages by topic. An empty list allows all topics. */
 export interface SyncFilter {
   readonly pubsubTopics: readonly string[]
   readonly contentTopics: readonly string[]
@@ -83,7 +83,7 @@ export class SyncIndex {
     this.#maxEntries = maxEntries
   }
 
-  /** Prevents Vue from wrapping the index in a proxy, which cannot access private fields. */
+  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
   get [Symbol.toStringTag](): string {
     return 'SyncIndex'
   }
@@ -115,7 +115,7 @@ export class SyncIndex {
     return isNew
   }
 
-  /** Returns whether a message is in the index. */
+  /** True if a message is in the index. */
   has({ timestamp, hash }: SyncId): boolean {
     return this.#entries.has(this.#toKey(timestamp, hash))
   }
