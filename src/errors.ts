@@ -132,7 +132,7 @@ export const ERROR_CODES = {
 /** One of the {@link ERROR_CODES}. */
 export type ErrorCode = keyof typeof ERROR_CODES
 
-/** Base class of all errors of this package. */
+/** The base class of all errors thrown by this package. */
 export abstract class WakuLightError extends Error {
   abstract override readonly name: string
   /** Identifies the kind of error. */
@@ -230,7 +230,7 @@ export interface PeerFailure {
 export class NoUsablePeerError extends WakuLightError {
   override readonly name: string = 'NoUsablePeerError'
   override readonly code = 'ERR_NO_USABLE_PEER'
-  /** The reason for each node. */
+  /** The error for each service node. */
   readonly failures: readonly PeerFailure[]
 
   /**
@@ -259,7 +259,7 @@ export class ConnectionError extends WakuLightError {
   override readonly code = 'ERR_CONNECTION'
 }
 
-/** An address can't be dialed from this environment. */
+/** Thrown when an address can't be dialed from this environment. */
 export class AddressError extends WakuLightError {
   override readonly name: string = 'AddressError'
   override readonly code = 'ERR_ADDRESS'
@@ -369,7 +369,7 @@ export class ClosedError extends WakuLightError {
   }
 }
 
-/** The history could not be read to its end. */
+/** A query could not read the history to the end. */
 export class IncompleteHistoryError extends WakuLightError {
   override readonly name: string = 'IncompleteHistoryError'
   override readonly code = 'ERR_INCOMPLETE_HISTORY'

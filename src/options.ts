@@ -15,14 +15,14 @@ export interface ProgressEvent<Type extends string = string, Detail = unknown> {
 
 /** The options that every asynchronous method accepts. */
 export interface CallOptions<Progress extends ProgressEvent = ProgressEvent> {
-  /** Aborts the call, which then rejects with the signal's own reason. */
+  /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
   /**
    * The timeout in milliseconds, after which the call ends with a {@link TimeoutError}. Pass
    * `Infinity` to disable it. Each method documents its own default.
    */
   readonly timeoutMs?: number | undefined
-  /** Called with events during the call. Errors that it throws are ignored. */
+  /** Receives progress events during the call. Errors thrown by this callback are ignored. */
   readonly onProgress?: ((event: Progress) => void) | undefined
 }
 

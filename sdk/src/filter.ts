@@ -39,7 +39,7 @@ export class Filter implements IFilter {
     this.#getSession = getSession
   }
 
-  /** Starts the subscriptions that were made before the node was started. */
+  /** Starts any subscriptions that were created before the light node was started. */
   async start(): Promise<void> {
     await this.#open([...this.#entries.keys()])
   }

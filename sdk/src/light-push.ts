@@ -52,7 +52,10 @@ export class LightPush implements ILightPush {
   /** Does nothing, like {@link LightPush.start}. */
   stop(): void {}
 
-  /** Publishes a message. All retries happen before it resolves, so the result is final. */
+  /**
+   * Publishes a message. The promise only resolves after all retries have finished, so the result
+   * is final.
+   */
   async send(
     encoder: IEncoder,
     message: IMessage,

@@ -108,13 +108,13 @@ export class Decoder extends Topic implements IDecoder<IDecodedMessage> {
   }
 }
 
-/** Creates an {@link Encoder} without a node. */
+/** Creates an {@link Encoder} without requiring a light node. */
 export function createEncoder(options: EncoderOptions): Encoder {
   const { contentTopic, ephemeral, routingInfo, metaSetter } = options
   return new Encoder(contentTopic, ephemeral, routingInfo, metaSetter)
 }
 
-/** Creates a {@link Decoder} without a node. */
+/** Creates a {@link Decoder} without requiring a light node. */
 export function createDecoder(contentTopic: string, routingInfo: IRoutingInfo): Decoder {
   return new Decoder(contentTopic, routingInfo)
 }

@@ -1,4 +1,4 @@
-/** Codes of {@link ServiceNodeError}. */
+/** The error codes of {@link ServiceNodeError}. */
 export type ServiceNodeErrorCode =
   | 'ERR_DATABASE_IN_USE'
   | 'ERR_DATABASE'

@@ -1,4 +1,4 @@
-/** A logger with the interface of pino. The node never logs payloads or keys. */
+/** A pino-compatible logger. The service node never logs payloads or keys. */
 export interface Logger {
   debug(data: object, message: string): void
   info(data: object, message: string): void

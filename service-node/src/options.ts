@@ -165,7 +165,10 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * can also use a file that contains a hex-encoded logos-delivery `--nodekey`.
    */
   readonly keyFile?: string
-  /** Certificate and private key for `/tls/ws` addresses, as PEM text. The key must not have a passphrase. */
+  /**
+   * The certificate and private key for `/tls/ws` addresses, as PEM strings. The key must not have
+   * a passphrase.
+   */
   readonly tls?: { readonly cert: string; readonly key: string }
   /**
    * The host and port on which to serve `GET /health` and `GET /metrics`. If you omit this option,

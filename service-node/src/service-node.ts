@@ -15,14 +15,14 @@ import { RunningNode } from './running-node.ts'
 /** A running service node. */
 export interface ServiceNode {
   readonly peerId: string
-  /** The addresses that the node listens on, with its peer id. */
+  /** The addresses that the service node listens on, each including its peer id. */
   readonly multiaddrs: readonly string[]
   readonly pubsubTopics: readonly string[]
   /** The base URL of the `GET /health` and `GET /metrics` endpoints. */
   readonly adminUrl?: string
   /** Returns the number of relay peers that this service node has for a pubsub topic. */
   relayPeerCount(pubsubTopic: string): number
-  /** The number of messages in the archive. */
+  /** Returns the number of stored messages. */
   messageCount(): number
   /**
    * Permanently removes messages from the service node's database. The node won't store them again,

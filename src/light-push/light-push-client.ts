@@ -64,7 +64,7 @@ export class LightPushClient {
     this.#components = upgraded[0]
   }
 
-  /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
+  /** Prevents Vue from wrapping the client in a proxy, which would break its private fields. */
   get [Symbol.toStringTag](): string {
     return 'LightPushClient'
   }

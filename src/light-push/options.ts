@@ -91,7 +91,7 @@ export interface PresenceStore {
   ): Promise<readonly boolean[]>
 }
 
-/** The dependencies of a {@link LightPushClient}. A light node is enough. */
+/** The dependencies of a {@link LightPushClient}. You can simply pass a light node. */
 export interface LightPushComponents extends ClientComponents {
   /**
    * The store client to use for `confirm: 'stored'`. Overrides {@link LightPushClientInit.store}.

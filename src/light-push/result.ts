@@ -28,7 +28,7 @@ export type PushReason =
 
 /** The outcome of a push, as reported by a single service node. */
 export interface PushOutcome {
-  /** Whether the message was published, judging by this attempt alone. */
+  /** The status of this attempt, regardless of any other attempts. */
   readonly status: PushStatus
   /** Why the attempt has this status. */
   readonly reason: PushReason
@@ -111,7 +111,7 @@ export interface PushResult extends Partial<PreparedMessage> {
    * reported a number, this is the largest.
    */
   readonly relayPeerCount?: number | undefined
-  /** All attempts in the order in which they ended. */
+  /** All attempts, in the order they finished. */
   readonly attempts: readonly PushAttempt[]
   /**
    * The reason why the message wasn't published: a timeout, an abort, no usable service node, a

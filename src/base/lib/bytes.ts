@@ -4,15 +4,16 @@ import { equals } from 'uint8arrays/equals'
 import { InvalidArgumentError } from '../../errors.ts'
 import { isBytes } from './checks.ts'
 
-/** Formats bytes as lower-case hexadecimal digits. */
+/** Converts bytes to a lowercase hex string. */
 export function toHex(bytes: Uint8Array): string {
   return bytesToHex(bytes)
 }
 
 /**
- * Parses hexadecimal digits, upper or lower case.
+ * Converts a hex string, in upper or lower case, to bytes.
  *
- * @throws an {@link InvalidArgumentError} for an odd number of digits, or any other character
+ * @throws an {@link InvalidArgumentError} if the string has an odd length or contains a character
+ * that isn't a hex digit
  */
 export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   if (typeof text !== 'string' || text.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(text)) {

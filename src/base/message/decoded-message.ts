@@ -67,7 +67,7 @@ export interface Skipped {
  */
 export type DecodeProgress = ProgressEvent<'codec:undecodable', Skipped>
 
-/** The options of a call that reads messages with the codec `C`. */
+/** The options for a call that reads messages with the codec `C`. */
 export type WithCodec<Options, C, Typed = Options> = IfCodec<
   C,
   Omit<Typed, 'onProgress'> & {

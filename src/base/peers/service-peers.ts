@@ -207,7 +207,10 @@ export interface ServicePeers extends DeprecatedServicePeers {
     request: PeerRequest,
     signal: AbortSignal
   ): Promise<PeerResponse & ServicePeer>
-  /** Calls a listener when nodes were added or their state may have changed. Returns a function that removes the listener. */
+  /**
+   * Calls the listener when service nodes are added or their state may have changed. Returns an
+   * unsubscribe function.
+   */
   onChange?(listener: () => void): () => void
   /**
    * Opens a stream for a protocol that exchanges more than one request and response, dialing the
@@ -224,7 +227,7 @@ export interface ServicePeers extends DeprecatedServicePeers {
   openStream?(peer: ServicePeer, protocols: readonly string[], signal: AbortSignal): Promise<Stream>
 }
 
-/** Dependencies of a client. A light node provides them. */
+/** The dependencies of a client. You can simply pass a light node. */
 export interface ClientComponents {
   readonly servicePeers: ServicePeers
 }

@@ -51,7 +51,9 @@ export interface FilterSubscribeRequest {
 
 /** A service node's response to a filter request. */
 export interface FilterSubscribeResponse {
-  /** The id of the request; a placeholder (`N/A`) if the node did not read the request. */
+  /**
+   * The id of the request, or a placeholder (`N/A`) if the service node did not read the request.
+   */
   readonly requestId: string
   /** The status code: 200 on success, or 0 if the service node did not send a code. */
   readonly statusCode: number

@@ -29,7 +29,7 @@ export interface LightPushResponse {
   /** The status code: 200 on success, or 0 if the service node did not send a code. */
   readonly statusCode: number
   readonly statusDesc?: string
-  /** How many relay peers the node sent the message to. */
+  /** The number of relay peers that the service node sent the message to. */
   readonly relayPeerCount?: number
 }
 

@@ -11,7 +11,7 @@ import { writeFields } from './protobuf-writer.ts'
 /** The protocol id of store beta2, the first version of the store protocol with pagination. */
 export const STORE_BETA2_PROTOCOL = '/vac/waku/store/2.0.0-beta2'
 
-/** The pagination fields of a store beta2 query or response. */
+/** The pagination fields of a store query or response (protocol version 2.0.0-beta2). */
 export interface PagingInfoBeta2 {
   /**
    * In a query, the maximum number of messages to return, or 0 for all messages. In a response, the
@@ -26,14 +26,14 @@ export interface PagingInfoBeta2 {
   readonly forward: boolean
 }
 
-/** A store beta2 query for one page of messages. */
+/** A store query for one page of messages (protocol version 2.0.0-beta2). */
 export interface HistoryQueryBeta2 extends PagingInfoBeta2 {
   readonly requestId: string
   /** The content topics to query. */
   readonly topics: readonly string[]
 }
 
-/** A store beta2 response, which contains one page of messages. */
+/** A store response (protocol version 2.0.0-beta2), which contains one page of messages. */
 export interface HistoryResponseBeta2 {
   readonly requestId: string
   /** The encoded messages. See {@link decodeWakuMessage}. */
@@ -42,7 +42,8 @@ export interface HistoryResponseBeta2 {
 }
 
 /**
- * A message's position in store beta2 history, which is sorted by received time and then by digest.
+ * A message's position in the history of a 2.0.0-beta2 store node, which sorts by received time and
+ * then by digest.
  */
 export interface HistoryIndexBeta2 {
   /** The SHA-256 hash of the content topic and payload (32 bytes). */
@@ -78,7 +79,7 @@ function fromPagingInfo({ pageSize, cursor, forward }: PagingInfoBeta2): Encoded
   return { pageSize: pageSize, cursor, direction: forward ? FORWARD : BACKWARD }
 }
 
-/** Encodes a store beta2 query. */
+/** Encodes a store query (protocol version 2.0.0-beta2). */
 export function encodeHistoryQueryBeta2(query: HistoryQueryBeta2): Uint8Array<ArrayBuffer> {
   const { requestId, topics } = query
   return writeFields<EncodedHistoryRpc>(
@@ -91,8 +92,8 @@ export function encodeHistoryQueryBeta2(query: HistoryQueryBeta2): Uint8Array<Ar
 }
 
 /**
- * Decodes a store beta2 query. A query without paging info is treated as a forward query for all
- * messages.
+ * Decodes a store query (protocol version 2.0.0-beta2). A query without paging info is treated as a
+ * forward query for all messages.
  *
  * @param maxTopics - the maximum number of topics
  * @throws an {@link InvalidMessageError} if the bytes are malformed, the request id or query is
@@ -112,7 +113,7 @@ export function decodeHistoryQueryBeta2(
   return { requestId, topics: query.topics, ...toPagingInfo(query.pagingInfo ?? {}) }
 }
 
-/** Encodes a store beta2 response. */
+/** Encodes a store response (protocol version 2.0.0-beta2). */
 export function encodeHistoryResponseBeta2(
   response: HistoryResponseBeta2
 ): Uint8Array<ArrayBuffer> {
@@ -127,7 +128,7 @@ export function encodeHistoryResponseBeta2(
 }
 
 /**
- * Decodes a store beta2 response. The messages in it are left encoded.
+ * Decodes a store response (protocol version 2.0.0-beta2). The messages in it are left encoded.
  *
  * @param maxMessages - the maximum number of messages
  * @throws an {@link InvalidMessageError} if the bytes are malformed or do not contain a response,
@@ -153,13 +154,13 @@ export function decodeHistoryResponseBeta2(
   }
 }
 
-/** Encodes a store beta2 index for use as a pagination cursor. */
+/** Encodes a store index for use as a pagination cursor (protocol version 2.0.0-beta2). */
 export function encodeHistoryIndexBeta2(index: HistoryIndexBeta2): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedIndex>(index, IndexFields)
 }
 
 /**
- * Decodes a store beta2 pagination cursor into an index.
+ * Decodes a store pagination cursor into an index (protocol version 2.0.0-beta2).
  *
  * @throws an {@link InvalidMessageError} if the index is malformed, has no digest, or has a
  * received time that is not finite

@@ -16,7 +16,7 @@ export const STORE_BETA4_PROTOCOL = '/vac/waku/store/2.0.0-beta4'
 /** The values that the specification defines for `HistoryResponse.error`. */
 export const HISTORY_ERROR = { NONE: 0, INVALID_CURSOR: 1 } as const
 
-/** A store beta4 query for one page of messages. */
+/** A store query for one page of messages (protocol version 2.0.0-beta4). */
 export interface HistoryQuery {
   readonly requestId: string
   readonly pubsubTopic?: string
@@ -35,7 +35,7 @@ export interface HistoryQuery {
   readonly forward: boolean
 }
 
-/** A store beta4 response, which contains one page of messages. */
+/** A store response (protocol version 2.0.0-beta4), which contains one page of messages. */
 export interface HistoryResponse {
   readonly requestId: string
   /** The encoded messages. See {@link decodeWakuMessage}. */
@@ -47,7 +47,8 @@ export interface HistoryResponse {
 }
 
 /**
- * A message's position in store beta4 history, which is sorted by receiver time and then by digest.
+ * A message's position in the history of a 2.0.0-beta4 store node, which sorts by receiver time and
+ * then by digest.
  */
 export interface HistoryIndex {
   /** The SHA-256 hash of the content topic and payload (32 bytes). */
@@ -63,8 +64,8 @@ const BACKWARD = 0
 const FORWARD = 1
 
 /**
- * Encodes a store beta4 query. The direction is always written, because store nodes disagree on its
- * default.
+ * Encodes a store query (protocol version 2.0.0-beta4). The direction is always written, because
+ * store nodes disagree on its default.
  */
 export function encodeHistoryQuery(query: HistoryQuery): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedHistoryRpc>(
@@ -87,7 +88,7 @@ export function encodeHistoryQuery(query: HistoryQuery): Uint8Array<ArrayBuffer>
 }
 
 /**
- * Decodes a store beta4 query.
+ * Decodes a store query (protocol version 2.0.0-beta4).
  *
  * @param maxContentTopics - the maximum number of content topics
  * @throws an {@link InvalidMessageError} if the bytes are malformed, or if the request id or query
@@ -122,8 +123,8 @@ export function decodeHistoryQuery(
 }
 
 /**
- * Encodes a store beta4 response. Like the reference node (logos-delivery), this function writes
- * paging info only if there is a cursor.
+ * Encodes a store response (protocol version 2.0.0-beta4). Like the reference node
+ * (logos-delivery), this function writes paging info only if there is a cursor.
  */
 export function encodeHistoryResponse({
   requestId,
@@ -145,7 +146,7 @@ export function encodeHistoryResponse({
 }
 
 /**
- * Decodes a store beta4 response. The messages in it are left encoded.
+ * Decodes a store response (protocol version 2.0.0-beta4). The messages in it are left encoded.
  *
  * Old store nodes omit fields that have their default value, so a missing `response` field is
  * decoded as an empty page, and an empty cursor is treated as absent.
@@ -179,13 +180,13 @@ export function decodeHistoryResponse(
   }
 }
 
-/** Encodes a store beta4 index for use as a pagination cursor. */
+/** Encodes a store index for use as a pagination cursor (protocol version 2.0.0-beta4). */
 export function encodeHistoryIndex(index: HistoryIndex): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedIndex>(index, IndexFields)
 }
 
 /**
- * Decodes a store beta4 pagination cursor into an index.
+ * Decodes a store pagination cursor into an index (protocol version 2.0.0-beta4).
  *
  * @throws an {@link InvalidMessageError} if the index is malformed or has no digest
  */

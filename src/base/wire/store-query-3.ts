@@ -13,7 +13,7 @@ import { writeFields } from './protobuf-writer.ts'
 /** The protocol id of store-query 3, the current version of the store protocol. */
 export const STORE_QUERY_3_PROTOCOL = '/vac/waku/store-query/3.0.0'
 
-/** A store-query 3 request for one page of messages. */
+/** A store request for one page of messages (protocol version 3.0.0). */
 export interface StoreQueryRequest {
   readonly requestId: string
   /** Whether to return the full messages. If false, only their hashes are returned. */
@@ -37,7 +37,7 @@ export interface StoreQueryRequest {
   readonly paginationLimit?: bigint
 }
 
-/** A store-query 3 response, which contains one page of results. */
+/** A store response (protocol version 3.0.0), which contains one page of results. */
 export interface StoreQueryResponse {
   /**
    * The id of the request. Some error responses have an empty string or a placeholder (`N/A`)
@@ -47,13 +47,16 @@ export interface StoreQueryResponse {
   /** The status code: 200 on success, or 0 if the store node did not send a code. */
   readonly statusCode: number
   readonly statusDesc?: string
-  /** The encoded entries. See {@link decodeWakuMessageKeyValue}. */
+  /**
+   * The results in this page, still encoded. Decode each one with
+   * {@link decodeWakuMessageKeyValue}.
+   */
   readonly messages: readonly Uint8Array<ArrayBuffer>[]
-  /** The cursor of the next page, 32 bytes. Absent on the last page. */
+  /** The cursor for the next page (32 bytes). Absent on the last page. */
   readonly paginationCursor?: Uint8Array<ArrayBuffer>
 }
 
-/** An entry in a store-query 3 response. */
+/** An entry in a store response (protocol version 3.0.0). */
 export interface WakuMessageKeyValue {
   /** The message hash (32 bytes). */
   readonly messageHash: Uint8Array<ArrayBuffer>
@@ -63,8 +66,8 @@ export interface WakuMessageKeyValue {
 }
 
 /**
- * Encodes a store-query 3 request. The paging direction is always included, because a request
- * without one is treated as paging backward.
+ * Encodes a store request (protocol version 3.0.0). The paging direction is always included,
+ * because a request without one is treated as paging backward.
  */
 export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedStoreQueryRequest>(
@@ -77,7 +80,7 @@ export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<
 }
 
 /**
- * Decodes a store-query 3 request.
+ * Decodes a store request (protocol version 3.0.0).
  *
  * @param maxCount - the maximum number of content topics, and also the maximum number of hashes
  * @throws an {@link InvalidMessageError} if the request is malformed or has no request id
@@ -97,8 +100,8 @@ export function decodeStoreQueryRequest(bytes: Uint8Array, maxCount: number): St
 }
 
 /**
- * Encodes a store-query 3 response. The status description is always written, because the reference
- * client rejects responses that lack it.
+ * Encodes a store response (protocol version 3.0.0). The status description is always written,
+ * because the reference client rejects responses that lack it.
  */
 export function encodeStoreQueryResponse(response: StoreQueryResponse): Uint8Array<ArrayBuffer> {
   const { statusDesc = '' } = response
@@ -109,8 +112,8 @@ export function encodeStoreQueryResponse(response: StoreQueryResponse): Uint8Arr
 }
 
 /**
- * Decodes a store-query 3 response. The entries in it are left encoded, and an empty cursor is
- * treated as absent.
+ * Decodes a store response (protocol version 3.0.0). The entries in it are left encoded, and an
+ * empty cursor is treated as absent.
  *
  * @param maxMessages - the maximum number of entries
  * @throws an {@link InvalidMessageError} if the response is malformed
@@ -129,13 +132,13 @@ export function decodeStoreQueryResponse(
   return { requestId, statusCode, ...rest, paginationCursor: unlessEmpty(paginationCursor) }
 }
 
-/** Encodes an entry of a store-query 3 response. */
+/** Encodes an entry of a store response (protocol version 3.0.0). */
 export function encodeWakuMessageKeyValue(entry: WakuMessageKeyValue): Uint8Array<ArrayBuffer> {
   return writeFields<EncodedWakuMessageKeyValue>(entry, WakuMessageKeyValueFields)
 }
 
 /**
- * Decodes an entry of a store-query 3 response.
+ * Decodes an entry of a store response (protocol version 3.0.0).
  *
  * @throws an {@link InvalidMessageError} if the entry is malformed or its hash is not 32 bytes long
  */

@@ -26,7 +26,7 @@ export interface TransferredMessage {
   readonly message: WakuMessage
 }
 
-/** The size limit of a transfer. */
+/** The size limit for a transfer frame. */
 export interface TransferLimit {
   /** The maximum size of a frame. Defaults to {@link MAX_TRANSFER_BYTES}. */
   readonly maxBytes?: number | undefined

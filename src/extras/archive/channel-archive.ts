@@ -74,8 +74,8 @@ export interface Receipt extends ArchiveKey {
    */
   readonly isDropped?: boolean | undefined
   /**
-   * True if the user removed the message. If another copy of the message arrives later, it is not
-   * stored, and its arrival is recorded with this flag too.
+   * True if the user removed the message. Copies that arrive later aren't stored, and their
+   * receipts also have this flag set.
    */
   readonly isRemoved?: boolean | undefined
   /**

@@ -39,7 +39,11 @@ import { walkMessages } from './walk-chunks.ts'
 
 /** Options for {@link createIndexedDbArchive}. */
 export interface IndexedDbArchiveOptions {
-  /** How long to wait until another tab closes an older version of the database, in milliseconds. @default 10000 */
+  /**
+   * How long to wait for another tab to close an older version of the database, in milliseconds.
+   *
+   * @default 10000
+   */
   readonly timeoutMs?: number | undefined
   /** Aborts the attempt to open the archive. */
   readonly signal?: AbortSignal | undefined

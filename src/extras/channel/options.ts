@@ -220,7 +220,7 @@ export interface ChannelOptions<T, Input = T> {
    * @default true
    */
   readonly ordered?: boolean | undefined
-  /** Creates the rate limit proof of each message, for networks that require one. */
+  /** Creates the rate limit proof for each message, on networks that require one. */
   readonly proof?: OutboxOptions['proof']
   /**
    * The maximum total payload size of {@link Channel.messages}, in bytes. Beyond this size, the

@@ -120,7 +120,7 @@ export type CancelOutcome = 'cancelled' | 'may-have-left' | 'sent'
 
 /** Options for {@link Channel.synced} and {@link Channel.flush}. */
 export interface WaitOptions {
-  /** Ends the wait, which then rejects with the signal's reason. */
+  /** Aborts the wait. The call rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
   /**
    * The maximum time to wait, in milliseconds. Defaults to an idle timeout of one minute, which
@@ -177,18 +177,19 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * Queues a message and sends it as soon as there is a connection. The data is encoded
    * immediately.
    *
-   * The queue holds up to 1,000 unsent messages or 16 MiB per storage. If it is full, the call
-   * waits for space, and rejects if no message has left the queue for five seconds. Inside a
-   * handler passed to {@link Channel.consume}, it keeps waiting instead of rejecting.
+   * The queue holds up to 1,000 unsent messages or 16 MiB, shared by all channels that use the same
+   * storage. If it is full, the call waits for space, and rejects if no message has left the queue
+   * for five seconds. Inside a handler passed to {@link Channel.consume}, it keeps waiting instead
+   * of rejecting.
    *
    * A message is saved before it is sent. If you call `send` in a `pagehide` listener, the page
    * usually closes before the save completes, and the message is lost.
    *
-   * If the call throws one of the errors below, the message is not sent. This guarantee doesn't
-   * apply to ephemeral messages.
+   * If the call rejects with one of the errors below, the message is not sent. The exception is an
+   * ephemeral message, which may have been sent anyway.
    *
-   * @returns the id of the message, once the message has been saved locally and added to `messages`
-   * or, if it is ephemeral, once it has been published
+   * @returns the message's id. The promise resolves once the message has been saved locally and
+   * added to `messages`. For an ephemeral message, it resolves once the message has been published.
    * @throws the codec's error if the data cannot be encoded
    * @throws a {@link MessageTooLargeError} if the message exceeds the size limit
    * @throws a {@link LimitExceededError} if the queue stays full

@@ -41,7 +41,7 @@ export interface EncryptOptions {
 
 /** Options for {@link decrypt}. Pass either `key` or `privateKey`. */
 export interface DecryptOptions {
-  /** The symmetric key that the message was encrypted with, 32 bytes. */
+  /** The 32-byte symmetric key that the message was encrypted with. */
   readonly key?: Uint8Array | undefined
   /** The private key of the recipient. */
   readonly privateKey?: Uint8Array | undefined

@@ -17,7 +17,7 @@ export const MAX_PAYLOAD_BYTES = 0xffffff
 /** Decrypted content. */
 export interface Decrypted {
   readonly payload: Uint8Array<ArrayBuffer>
-  /** The public key of the signer, 65 bytes; undefined if the message is not signed. */
+  /** The signer's 65-byte public key, or undefined if the message is not signed. */
   readonly signer?: Uint8Array<ArrayBuffer> | undefined
 }
 

@@ -17,7 +17,7 @@ const KEY_LENGTHS: readonly number[] = [KEY_BYTES, 33, PUBLIC_KEY_BYTES]
 /** Rounds of PBKDF2 in {@link deriveKey}. */
 const DERIVATION_ROUNDS = 600_000
 
-/** A private key and the public key that belongs to it. */
+/** A private key and its corresponding public key. */
 export interface KeyPair {
   /** The 32-byte private key. */
   readonly privateKey: Uint8Array<ArrayBuffer>

@@ -6,7 +6,7 @@ import { InvalidArgumentError, LimitExceededError, UnsupportedError } from '../.
 import { cleanName, shortenName } from './name.ts'
 import { canBelong, decodePart, ENTRY_BYTES, encodeParts, type Part } from './parts.ts'
 
-/** The size limit of a file: 25 MB. */
+/** The maximum size of a file, in bytes (25 MB). */
 export const MAX_FILE_BYTES = 25_000_000
 
 /** The metadata in a file reference, as returned by {@link describeFile}. */

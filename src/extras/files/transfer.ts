@@ -14,7 +14,7 @@ import type { CallOptions, ProgressEvent } from '../../options.ts'
 export type FileProgress = ProgressEvent<
   'files:progress' | 'files:pause',
   {
-    /** How much of the file has been transferred. Never decreases. */
+    /** The number of bytes transferred so far. This value never decreases. */
     readonly bytes: number
     readonly totalBytes: number
     /** The reason why the last attempt failed. Only set on `files:pause` events. */

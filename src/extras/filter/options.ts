@@ -17,7 +17,9 @@ export interface FilterComponents extends ClientComponents {
    * service node, it immediately subscribes through one of these nodes instead.
    */
   readonly connectedPeers?: readonly string[] | undefined
-  /** Reports when a service node disconnects, so that its subscription can be renewed at once. */
+  /**
+   * Reports when a service node disconnects, so that its subscription can be renewed immediately.
+   */
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
   ): () => void
@@ -60,7 +62,7 @@ export type FilterProgress =
    */
   | ProgressEvent<'filter:push-rejected', { readonly peerId: string; readonly error: Error }>
 
-/** The topics that a node accepted or refused. */
+/** The topics that a service node accepted or rejected. */
 export interface FilterNodeTopics {
   readonly peerId: string
   readonly contentTopics: readonly string[]

@@ -1,4 +1,4 @@
-/** @deprecated The outbox uses `navigator.locks`. */
+/** @deprecated No longer needed, because the outbox uses `navigator.locks`. */
 export interface OutboxLocks {
   /** Runs the callback while holding the named lock. */
   request(
@@ -16,6 +16,6 @@ export interface DeprecatedOutboxOptions {
   readonly random?: (() => number) | undefined
   /** @deprecated This option was only intended for tests. Use fake timers instead. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
-  /** @deprecated The outbox uses `navigator.locks`. */
+  /** @deprecated No longer needed, because the outbox uses `navigator.locks`. */
   readonly locks?: OutboxLocks | null | undefined
 }

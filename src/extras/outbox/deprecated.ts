@@ -30,11 +30,11 @@ export interface OutboxStore {
 
 /** @deprecated Use `OutboxComponents['node']`. */
 export interface OutboxNode {
-  /** Calls a listener when the connection changes. */
+  /** Calls a listener whenever the connection state changes. */
   onStateChange(listener: (state: { readonly status: string }) => void): () => void
 }
 
-/** @deprecated The outbox uses `BroadcastChannel`. */
+/** @deprecated No longer needed, because the outbox uses `BroadcastChannel`. */
 export type OutboxChannel = TabChannel
 
 /**

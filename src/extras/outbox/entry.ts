@@ -131,14 +131,17 @@ export interface OutboxEntry {
   readonly enqueuedAtMs: number
   /** True after {@link Outbox.retry} is called, until the message is resent. */
   readonly isRetried?: boolean | undefined
-  /** The number of push attempts that may have sent the message. */
+  /**
+   * The number of times the outbox has tried to push the message, not counting attempts that
+   * definitely didn't send it.
+   */
   readonly attempts: number
   /**
    * Every copy of this entry's message that may have been sent, oldest first. There is at most one,
    * unless `restamp` is enabled or the entry was retried.
    */
   readonly sent: readonly SentMessage[]
-  /** Why the entry is waiting, or why it finished with a problem. */
+  /** Why the entry is still waiting or, if it has finished, what went wrong. */
   readonly reason?: OutboxReason | undefined
   /** The status code that the service node returned, if any. */
   readonly statusCode?: number | undefined

@@ -173,7 +173,7 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   readonly maxBackoffMs?: number | undefined
   /** @internal */
   readonly platform?: Partial<OutboxPlatform> | undefined
-  /** @deprecated The outbox uses `BroadcastChannel`. */
+  /** @deprecated No longer needed, because the outbox uses `BroadcastChannel`. */
   readonly createChannel?: ((name: string) => TabChannel) | null | undefined
 }
 

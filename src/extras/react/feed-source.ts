@@ -21,7 +21,7 @@ export interface UseFeedOptions<T> extends Omit<FeedOptions<T>, 'filter'> {
 
 /**
  * The result of {@link useFeed}. `loadOlder` and `loadNewer` do nothing until a light node is
- * available. Once one is, the hook returns new functions in their place.
+ * available, and their identities change when it becomes available.
  */
 export interface UseFeedResult<T>
   extends TwoWayFeedState<T>,

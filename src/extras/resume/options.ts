@@ -102,13 +102,11 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
    */
   readonly windowMs?: number | undefined
   /**
-   * The longest delay to allow for when store nodes pass messages on to each other, in
-   * milliseconds. A message that reaches a store node later than this may be missed. Defaults to 65
-   * minutes.
+   * The maximum time that a message is expected to take to get from one store node to another, in
+   * milliseconds. Messages that take longer may be missed. Defaults to 65 minutes.
    *
-   * To find late messages, each time range is checked one more time once it is older than this. The
-   * check compares the archive's messages in that range with those of all the store nodes in use.
-   * It runs on startup and every 30 minutes.
+   * To catch late messages, a time range is rechecked against all the store nodes in use once it is
+   * older than this. These checks run on startup and every 30 minutes.
    *
    * @default 3900000
    */

@@ -30,7 +30,10 @@ import { TopicGroup } from './topic-group.ts'
 export interface Resume extends DeprecatedResumeMethods {
   /** The current state. Immutable: each change creates a new object. */
   readonly state: ResumeState
-  /** Calls a listener when {@link Resume.state} has changed; returns a function that removes it. */
+  /**
+   * Calls a listener whenever {@link Resume.state} changes. Returns a function that removes the
+   * listener.
+   */
   onStateChange(listener: (state: ResumeState) => void): () => void
   /**
    * Calls a listener with each ephemeral message that a service node pushes while `follow` is

@@ -39,7 +39,7 @@ export interface ResumeState {
    * most 10 s. Old messages that reach the store nodes late can cause an error of more than 25 s.
    */
   readonly clockSkewMs: number | undefined
-  /** When a store node was last asked, in milliseconds since the Unix epoch. */
+  /** When a store node was last queried, in milliseconds since the Unix epoch. */
   readonly checkedAtMs: number | undefined
   /**
    * Time ranges in which messages may be missing. They are filled in the background if a store node

@@ -9,7 +9,7 @@ import { createSqliteArchive } from './sqlite-archive.ts'
 import { createSqliteOutbox } from './sqlite-outbox.ts'
 import { visitFile } from './visit.ts'
 
-/** A channel storage backed by an SQLite file, as returned by {@link sqliteStorage}. */
+/** A {@link ChannelStorage} backed by an SQLite file, as returned by {@link sqliteStorage}. */
 export interface SqliteStorage extends ChannelStorage {
   /**
    * Backs up the storage by writing a consistent copy to a single file that is readable only by its

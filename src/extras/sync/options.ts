@@ -63,12 +63,12 @@ export interface SyncArchive {
   putMany(messages: readonly StoredMessage[]): Promise<readonly StoredMessage[]>
   /** Looks up messages by hash. The results are in the same order as `hashes`. */
   get(hashes: readonly Uint8Array[]): Promise<readonly (StoredMessage | undefined)[]>
-  /** Yields the keys of all messages in a period. */
+  /** Yields the keys of all messages in a time range. */
   walkKeys(
     criteria: { readonly timeStart: bigint; readonly timeEnd?: bigint },
     options: { readonly signal?: AbortSignal }
   ): AsyncIterable<SyncKey>
-  /** Calls a listener for new messages. Returns a function that removes the listener. */
+  /** Calls a listener when new messages are added. Returns a function that removes the listener. */
   onAdd(listener: (messages: readonly SyncKey[]) => void): () => void
 }
 
@@ -119,7 +119,7 @@ export interface SyncOptions {
    * @default true
    */
   readonly automatic?: boolean | undefined
-  /** Time between automatic sessions. @default 300000 */
+  /** The interval between automatic sync sessions. @default 300000 */
   readonly intervalMs?: number | undefined
   /** How much history a sync session compares, in milliseconds. @default 3600000 */
   readonly rangeMs?: number | undefined

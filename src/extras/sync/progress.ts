@@ -76,7 +76,7 @@ export type SyncProgress =
   | ProgressEvent<'sync:end', SyncResult>
   | ProgressEvent<'sync:failed', { readonly peerId?: string; readonly error: unknown }>
 
-/** Why a received message was dropped. */
+/** The reason why a sync session dropped a message that it received. */
 export type SyncRejection =
   /** The message is malformed, is ephemeral, or has no content topic. */
   | 'invalid'

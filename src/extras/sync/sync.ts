@@ -72,7 +72,10 @@ export interface Sync {
    * @throws the signal's reason if the call is aborted
    */
   syncNow(options?: SyncNowOptions): Promise<SyncResult>
-  /** Calls a listener for the events of all sessions, including sessions that peers start. Returns a function that removes the listener. */
+  /**
+   * Calls a listener with the events of all sessions, including sessions that peers initiate.
+   * Returns a function that removes the listener.
+   */
   onEvent(listener: (event: SyncProgress) => void): () => void
   /**
    * Ends all sessions with a {@link ClosedError}, and stops using the light node and the archive.

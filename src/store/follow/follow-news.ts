@@ -19,7 +19,9 @@ const MAX_PUSHED = 1_000
 const MAX_PUSHED_BYTES = 5_000_000
 const RESUBSCRIBING = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
 
-/** Tells {@link StoreClient.follow} of new messages. `FilterClient` implements this interface. */
+/**
+ * Notifies {@link StoreClient.follow} of new messages. `FilterClient` implements this interface.
+ */
 export interface FollowFilter {
   /** Subscribes to live messages. See `FilterClient.subscribe`. */
   subscribe(

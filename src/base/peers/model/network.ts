@@ -18,7 +18,7 @@ export type Network = NetworkConfig & {
   readonly discovery?: readonly NodeSource[] | undefined
 }
 
-/** Finds service nodes. */
+/** A source for discovering service nodes. */
 export interface NodeSource {
   /** The name of the source, such as its URL. It is shown in {@link LightNode.peers}. */
   readonly name: string
@@ -46,6 +46,6 @@ export interface FoundNode {
   readonly shards?: readonly number[] | undefined
   /** The services that the node offers, if the {@link NodeSource} that found it knows them. */
   readonly services?: readonly Service[] | undefined
-  /** Why the node must not be used, such as a forged record. */
+  /** The reason why the node must not be used, such as a forged record. */
   readonly error?: Error | undefined
 }

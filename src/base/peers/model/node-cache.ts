@@ -4,7 +4,7 @@ import type { Service } from './peer.ts'
 
 /** A key-value store for strings, such as `localStorage`. */
 export interface NodeStorage {
-  /** Returns the text, or null if there is none. */
+  /** Returns the value for a key, or null if there is none. */
   getItem(key: string): string | null | Promise<string | null>
   /** Stores a value under a key. */
   setItem(key: string, value: string): void | Promise<void>

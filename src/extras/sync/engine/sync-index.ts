@@ -21,7 +21,7 @@ export interface SyncTopics {
   readonly contentTopic: string
 }
 
-/** Selects messages by topic. An empty list allows all topics. */
+/** Selects messages by topic. An empty list matches all topics. */
 export interface SyncFilter {
   readonly pubsubTopics: readonly string[]
   readonly contentTopics: readonly string[]
@@ -83,7 +83,7 @@ export class SyncIndex {
     this.#maxEntries = maxEntries
   }
 
-  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  /** Prevents Vue from wrapping the index in a proxy, which cannot access private fields. */
   get [Symbol.toStringTag](): string {
     return 'SyncIndex'
   }
@@ -115,7 +115,7 @@ export class SyncIndex {
     return isNew
   }
 
-  /** True if a message is in the index. */
+  /** Returns whether a message is in the index. */
   has({ timestamp, hash }: SyncId): boolean {
     return this.#entries.has(this.#toKey(timestamp, hash))
   }

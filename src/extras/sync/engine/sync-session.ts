@@ -187,7 +187,7 @@ export class SyncSession {
     }
   }
 
-  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  /** Prevents Vue from wrapping the session in a proxy, which cannot access private fields. */
   get [Symbol.toStringTag](): string {
     return 'SyncSession'
   }
