@@ -51,8 +51,9 @@ export interface DecodedContent<T> {
    */
   readonly writtenAt?: bigint | undefined
   /**
-   * Whether the author sent the message as ephemeral, if the payload records this. Readers reject
-   * any copy whose `ephemeral` flag doesn't match.
+   * Whether the author marked the message as ephemeral, as recorded in the payload. Undefined if
+   * the payload doesn't record it. If this is set and differs from the message's own `ephemeral`
+   * flag, readers reject the message.
    */
   readonly ephemeral?: boolean | undefined
 }

@@ -17,8 +17,8 @@ export interface ArchivedMessage extends StoredMessage {
    */
   readonly isConfirmed?: boolean | undefined
   /**
-   * True if the message arrived after the archive had already been compared with a store node for
-   * the period in which it was sent. The user may already have read past it.
+   * True if the message arrived after that part of the history had already been compared with a
+   * store node. It may appear among messages that the user has already read.
    */
   readonly isLate?: boolean | undefined
   /**
