@@ -3,7 +3,7 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** It adds no line, so that the declaration maps stay correct. */
+/** Goes on the same line as `@internal`, so that the declaration maps stay correct. */
 const NOTICE = '@deprecated Not part of the public API.'
 
 /**

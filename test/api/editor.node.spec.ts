@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { expect } from 'chai'
 import { ESLint } from 'eslint'
 import ts from 'typescript'
+import { listGuides } from '../../scripts/lib/manual.ts'
 
 /** Lists the doc comments of the built declarations, with the tags that TypeScript 6 finds. */
 function readComments() {
@@ -27,21 +28,63 @@ function readComments() {
   return comments
 }
 
-/** Returns what an editor offers at each `|`. */
-function complete(code: string) {
-  const file = resolve('app.mts').replaceAll('\\', '/')
-  const text = code.replaceAll('|', ' ')
-  const read = (name: string) => (name === file ? text : ts.sys.readFile(name))
-  const service = ts.createLanguageService({
+/** Opens files, given as texts by name, in an app that imports the built packages. */
+function openEditor(texts: Map<string, string>) {
+  const read = (name: string) => texts.get(name) ?? ts.sys.readFile(name)
+  return ts.createLanguageService({
     fileExists: ts.sys.fileExists,
     readFile: read,
     getCurrentDirectory: () => process.cwd(),
-    getScriptFileNames: () => [file],
+    getScriptFileNames: () => [...texts.keys()],
     getScriptVersion: () => '1',
     getScriptSnapshot: (name) => ts.ScriptSnapshot.fromString(read(name) ?? ''),
     getCompilationSettings: () => ({ strict: true, module: ts.ModuleKind.NodeNext, types: [] }),
     getDefaultLibFileName: ts.getDefaultLibFilePath
   })
+}
+
+function toFileName(name: string) {
+  return resolve(name).replaceAll('\\', '/')
+}
+
+/** Lists the internal names that the guides' code samples use, including options. */
+function findInternalsInGuides() {
+  const samples = listGuides().flatMap((guide) =>
+    [...readFileSync(guide, 'utf8').matchAll(/^```([jt]sx?)\n([^]*?)^```/gm)].map(
+      ([, type = '', code], index) =>
+        [toFileName(`${guide}.${index}.${type.replace('j', 't')}`), `${code}export {}`] as const
+    )
+  )
+  const globals = toFileName('scripts/lib/doc-samples.d.ts')
+  const texts = new Map([...samples, [globals, readFileSync(globals, 'utf8')]])
+  const program = openEditor(texts).getProgram() as ts.Program
+  const checker = program.getTypeChecker()
+  const findOption = ({ parent: { parent: literal }, text }: ts.Identifier) => {
+    const type = ts.isObjectLiteralExpression(literal) && checker.getContextualType(literal)
+    return type ? type.getNonNullableType().getProperty(text) : undefined
+  }
+  const findSymbol = (node: ts.Identifier) => {
+    const symbol = findOption(node) ?? checker.getSymbolAtLocation(node)
+    return symbol && symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
+  }
+  const found: string[] = []
+  const visit = (node: ts.Node): void => {
+    const symbol = ts.isIdentifier(node) ? findSymbol(node) : undefined
+    if (symbol?.getJsDocTags(checker).some(({ name }) => name === 'internal')) {
+      found.push(`${node.getSourceFile().fileName}: ${symbol.name}`)
+    }
+    ts.forEachChild(node, visit)
+  }
+  for (const [file] of samples) {
+    program.getSourceFile(file)?.statements.forEach(visit)
+  }
+  return found
+}
+
+/** Returns what an editor offers at each `|`. */
+function complete(code: string) {
+  const file = toFileName('app.mts')
+  const service = openEditor(new Map([[file, code.replaceAll('|', ' ')]]))
   return [...code.matchAll(/\|/g)].flatMap(({ index }) =>
     (service.getCompletionsAtPosition(file, index, {})?.entries ?? []).map(({ name }) => {
       const details = service.getCompletionEntryDetails(
@@ -72,6 +115,10 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
     expect(internal).to.have.length.above(10)
     expect(internal.filter(({ tags }) => marksOf(tags) !== 1)).to.deep.equal([])
   })
+
+  it('marks no name that a code sample in a guide uses', () => {
+    expect(findInternalsInGuides()).to.deep.equal([])
+  }).timeout(120_000)
 
   it('still offers internal members, but strikes through only them and deprecated ones', () => {
     const offered = complete(`import { LightPushClient } from 'waku-light'
