@@ -177,6 +177,16 @@ export class MessageTooLargeError extends WakuLightError {
 export class InvalidMessageError extends WakuLightError {
   override readonly name: string = 'InvalidMessageError'
   override readonly code = 'ERR_INVALID_MESSAGE'
+  /**
+   * What is wrong with the bytes, for the defects that the service node reports to its clients.
+   * `field` is the name in the `.proto` file.
+   *
+   * @internal
+   */
+  declare readonly defect?: {
+    readonly kind: 'missing' | 'too-long' | 'wire-type' | 'truncated'
+    readonly field?: string
+  }
 }
 
 /** A service node broke the rules of a protocol. */
@@ -397,8 +407,13 @@ export class NotStoredError extends WakuLightError {
   /** The ids of the affected messages. For a push, the id is the message hash as a hex string. */
   readonly ids: readonly string[]
 
-  constructor(ids: readonly string[], reason: string) {
-    super(`${ids.length} ${ids.length === 1 ? 'message is' : 'messages are'} not stored: ${reason}`)
+  /**
+   * Creates the error for the given messages.
+   *
+   * @param count - the number of affected messages, if `ids` doesn't list them all
+   */
+  constructor(ids: readonly string[], reason: string, count = ids.length) {
+    super(`${count} ${count === 1 ? 'message is' : 'messages are'} not stored: ${reason}`)
     this.ids = ids
   }
 }

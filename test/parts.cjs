@@ -98,6 +98,7 @@ exports.PARTS = [
     paths: ['service-node/test/'],
     quick: [
       'archive',
+      'client-texts',
       'copy',
       'filter',
       'input',

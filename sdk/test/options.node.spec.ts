@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { WAKU_NETWORK } from 'waku-light/networks'
 import * as sdk from 'waku-light-sdk'
 import { findPort } from '../../scripts/lib/ports.ts'
+import { LOCKED_OUT } from '../../src/base/peers/dialing/admissions.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { getShared } from '../src/bootstrap.ts'
 import { toSettings } from '../src/options.ts'
@@ -38,9 +39,9 @@ describe('the options of waku-light-sdk', () => {
     logger?.warn('service node fails', {
       durationMs: 9,
       outcome: 'failed',
-      reason: 'leave out privateKey'
+      reason: LOCKED_OUT
     })
-    expect(warnings.join()).to.include('leave out privateKey').and.not.include('silent')
+    expect(warnings.join()).to.include(LOCKED_OUT).and.not.include('silent')
   })
 
   // Only the settings, because a node would contact the network.

@@ -1,3 +1,4 @@
+import { SET_NETWORK } from '../base/lib/shared-texts.ts'
 import { hasErrorCode } from '../errors.ts'
 
 /** Exit codes, apart from those of signals. */
@@ -56,7 +57,7 @@ export function describeError(error: unknown): string {
     return [...new Set(failures.map(describe))].join('; ')
   }
   return (error instanceof Error ? error.message : String(error)).replace(
-    'set network: { clusterId, shards }',
-    'give --cluster-id, and --shard or --shard-count'
+    SET_NETWORK,
+    'pass --cluster-id, and --shard or --shard-count'
   )
 }

@@ -1,4 +1,5 @@
 import type { PrivateKey } from '@libp2p/interface'
+import { TRY_URL } from '../base/lib/shared-texts.ts'
 import {
   formatPubsubTopic,
   type NetworkConfig,
@@ -136,7 +137,7 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   await parser.close()
   const unusable = peers.find(({ multiaddrs }) => multiaddrs.length === 0)
   if (unusable !== undefined) {
-    const problem = unusable.error?.message.replace(/; use (a URL|').* in serviceNodes$/, '')
+    const [problem] = unusable.error?.message.split(TRY_URL) ?? []
     throw new UsageError(
       `${source} ${problem}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a websocket`
     )

@@ -1,3 +1,4 @@
+import { BLOCKED_PORT } from '../base/lib/shared-texts.ts'
 import { describeOpenFailure } from './open-failure.ts'
 import type { OpenSocket, openSocket as openInBrowser } from './open-socket.browser.ts'
 
@@ -72,7 +73,7 @@ export const openSocket: typeof openInBrowser = (url, dialed): OpenSocket => {
   socket.addEventListener('error', (event) => {
     const { message } = event as { message?: unknown }
     const isBlocked = dispatcher && !isDispatched && /^$|non-101/.test(String(message))
-    const value = isBlocked ? 'browsers and Node.js block this port' : cause
+    const value = isBlocked ? BLOCKED_PORT : cause
     if (value !== undefined) {
       Object.defineProperty(event, 'message', { value })
     }

@@ -16,7 +16,7 @@ import {
   RECONCILIATION_PROTOCOL,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
-import { describeUnstored } from '../../service-node/src/protocols/light-push.ts'
+import { describeUnstored } from '../../service-node/src/client-texts.ts'
 import { Archive } from '../helpers/archive.ts'
 import { Link, type Socket } from './link.ts'
 import { type Answer, CLUSTER_ID, NodeConnection, type Request } from './node-connection.ts'

@@ -1,5 +1,6 @@
 import type { PeerId } from '@libp2p/interface'
 import type { Pages } from '../archive/archive.ts'
+import { BUDGET_LIMITS } from '../client-texts.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { isOfApplications } from './applications.ts'
 import { type AccessRequest, Authorizer } from './authorize.ts'
@@ -177,9 +178,8 @@ export class Access {
           return refund
         }
       }
-      // Clients know these texts. They let a small message pass a refused one only if its size was the reason.
       const isBySize = budgets.some((budget) => budget.hasMessagesLeft(network))
-      const limit = isBySize ? 'too many bytes' : 'too many messages'
+      const limit = isBySize ? BUDGET_LIMITS.bytes : BUDGET_LIMITS.messages
       throw this.refuse('budget', { client: network, isEphemeral }, limit)
     }
   }

@@ -1,3 +1,4 @@
+import { ARCHIVE_FAILURES } from '../client-texts.ts'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
 import { isOnFullDisk } from './sqlite-disk.ts'
 
@@ -80,8 +81,8 @@ export function isBadValue(error: unknown): boolean {
 /** Describes a failure of the archive without the database's own words, which can name its address, path or user. */
 export function describeForClient(error: unknown): string {
   return isDiskFull(error) || isDiskFull((error as Error | undefined)?.cause)
-    ? "the node's disk is full"
-    : "the node's database does not work"
+    ? ARCHIVE_FAILURES.full
+    : ARCHIVE_FAILURES.other
 }
 
 /**

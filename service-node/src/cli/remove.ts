@@ -25,6 +25,12 @@ Its nodes can keep running. Name a message by its anchor, a link that contains t
 
 A removal cannot be undone, and applies only to this database.`
 
+const FLAG_NAMES: Readonly<Record<string, string>> = {
+  contentTopic: '--content-topic',
+  since: '--since',
+  until: '--until'
+}
+
 /** Values are lists, so that a repeated flag is an error instead of being ignored. */
 const TEXT = { type: 'string', multiple: true } as const
 const FLAGS = {
@@ -118,11 +124,11 @@ function select(
     )
   } catch (error) {
     // Here, the option `contentTopic` is not a mistake for the node's `--application`.
-    throw error instanceof InvalidArgumentError
-      ? new UsageError(
-          error.message.replace('contentTopic', '--content-topic').replace(/since|until/g, '--$&')
-        )
-      : error
+    if (!(error instanceof InvalidArgumentError)) {
+      throw error
+    }
+    const { parameter, message } = error
+    throw new UsageError(message.replace(parameter, FLAG_NAMES[parameter] ?? parameter))
   }
 }
 

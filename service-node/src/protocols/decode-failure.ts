@@ -1,23 +1,26 @@
-import { errorMessage } from '../errors.ts'
+import { hasErrorCode, type InvalidMessageError } from 'waku-light/errors'
+
+/** Returns what was wrong with a request that could not be decoded, if the decoder has classified it. */
+export function findDefect(error: unknown): InvalidMessageError['defect'] {
+  return hasErrorCode(error, 'ERR_INVALID_MESSAGE') ? error.defect : undefined
+}
 
 /**
  * Translates a decoding error into the text that the reference node sends, such as `(kind: MissingRequiredField, field: "payload")`. The
  * texts were recorded from nwaku 0.38.1.
  */
 export function formatDecodeFailure(error: unknown): string {
-  const text = errorMessage(error)
-  const missing =
-    / has no (request id|request|query|pubsub topic|content topic|message|payload)$/.exec(text)?.[1]
-  if (missing !== undefined) {
-    return `(kind: MissingRequiredField, field: "${missing.replace(' ', '_')}")`
+  const defect = findDefect(error)
+  switch (defect?.kind) {
+    case 'missing':
+      return `(kind: MissingRequiredField, field: "${defect.field}")`
+    case 'too-long':
+      return `(kind: InvalidLengthField, field: "${defect.field}")`
+    case 'wire-type':
+      return '(kind: DecodeFailure, error: BadWireType)'
+    case 'truncated':
+      return '(kind: DecodeFailure, error: MessageIncomplete)'
+    default:
+      return '(kind: DecodeFailure, error: VarintDecode)'
   }
-  if (text.startsWith('meta of ')) {
-    return '(kind: InvalidLengthField, field: "meta")'
-  }
-  const kind = /wire type/.test(text)
-    ? 'BadWireType'
-    : /^field .* truncated$/.test(text)
-      ? 'MessageIncomplete'
-      : 'VarintDecode'
-  return `(kind: DecodeFailure, error: ${kind})`
 }

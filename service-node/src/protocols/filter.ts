@@ -7,6 +7,7 @@ import {
 import type { Access } from '../access/access.ts'
 import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
+import { SUBSCRIPTION_LIMITS } from '../client-texts.ts'
 import type { FilterLimits, FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
 import type { Logger } from '../logger.ts'
@@ -109,12 +110,10 @@ async function answer(
       return OK
     case 'too-many-criteria':
       log.warn({ client: caller.address }, TOO_MANY_CRITERIA)
-      return unavailable('peer has reached maximum number of filter criteria')
+      return unavailable(SUBSCRIPTION_LIMITS.criteria)
     case 'too-many-subscribers':
       log.warn({}, TOO_MANY_SUBSCRIBERS)
-      return unavailable(
-        `node has reached maximum number of subscriptions: ${limits.maxSubscribers}`
-      )
+      return unavailable(`${SUBSCRIPTION_LIMITS.subscribers}: ${limits.maxSubscribers}`)
   }
 }
 

@@ -8,25 +8,13 @@ import {
 } from 'waku-light/wire'
 import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
+import { describeUnstored, REFUSAL_KINDS } from '../client-texts.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
-import { formatDecodeFailure } from './decode-failure.ts'
-import {
-  describeUnstored,
-  type LightPushConfig,
-  PUSH_OVERHEAD_BYTES,
-  type PushRequest
-} from './light-push.ts'
+import { findDefect, formatDecodeFailure } from './decode-failure.ts'
+import { type LightPushConfig, PUSH_OVERHEAD_BYTES, type PushRequest } from './light-push.ts'
 import type { Service } from './service.ts'
 import { TOO_LARGE } from './warnings.ts'
-
-/** This version has no status codes, so clients match these words. */
-const REFUSAL_KINDS = {
-  400: 'validation failed',
-  403: 'forbidden',
-  429: 'TOO_MANY_REQUESTS',
-  503: 'TOO_MANY_REQUESTS'
-} as const
 
 /** Serves light push 2.0.0-beta1, with the same error texts as the reference node. */
 export function lightPush2(config: LightPushConfig): Service {
@@ -83,12 +71,11 @@ function readPush(request: Uint8Array): PushRequest | LegacyPushResponse {
     const { message: encoded, ...rest } = decodeLegacyPushRequest(request)
     return { ...rest, message: decodeWakuMessage(encoded), encoded }
   } catch (error) {
-    const failure = formatDecodeFailure(error)
     return refuse(
       '',
-      failure.includes('"request"')
+      findDefect(error)?.field === 'request'
         ? 'empty_request_body_failure'
-        : `decode_rpc_failure: ${failure}`
+        : `decode_rpc_failure: ${formatDecodeFailure(error)}`
     )
   }
 }

@@ -8,12 +8,12 @@ import {
 } from 'waku-light/wire'
 import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
+import { describeUnstored } from '../client-texts.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
 import {
   derivePubsubTopic,
-  describeUnstored,
   type LightPushConfig,
   PUSH_OVERHEAD_BYTES,
   type PushRequest

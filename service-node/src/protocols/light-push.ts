@@ -40,16 +40,6 @@ export interface PushRefusal {
   readonly statusDesc: string
 }
 
-/** Tells the sender of a published message if its timestamp was too far from the node's clock. Clients of waku-light read these words. */
-export function describeUnstored({ lead }: { readonly lead?: bigint }): string | undefined {
-  if (lead === undefined) {
-    return undefined
-  }
-  const seconds = Math.ceil(Math.abs(Number(lead)) / 1e9)
-  const direction = lead > 0n ? 'ahead of' : 'behind'
-  return `not stored: the timestamp is ${seconds} s ${direction} the node's clock`
-}
-
 const STRUCTURE =
   'Invalid content topic structure. Expected either /<application>/<version>/<topic-name>/<encoding> or ' +
   '/<gen>/<application>/<version>/<topic-name>/<encoding>'

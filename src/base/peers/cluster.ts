@@ -8,6 +8,7 @@ import {
 } from '../../errors.ts'
 import type { Logger } from '../../options.ts'
 import { type Deadline, withDeadline } from '../lib/async/deadline.ts'
+import { SET_NETWORK } from '../lib/shared-texts.ts'
 import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import {
   decodeMetadata,
@@ -235,7 +236,7 @@ const MAX_SHARD = 1023
  */
 export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig {
   if (clusterId === undefined) {
-    throw new UnsupportedError('the node states no cluster; set network: { clusterId, shards }')
+    throw new UnsupportedError(`the service node did not report its cluster; ${SET_NETWORK}`)
   }
   if (clusterId > MAX_CLUSTER_ID || shards.some((shard) => shard > MAX_SHARD)) {
     throw new ProtocolViolationError('metadata', 'the node states a cluster or shard out of range')
@@ -245,7 +246,7 @@ export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig 
     return { clusterId, shards: known }
   }
   if (shards.length === 0) {
-    throw new UnsupportedError('the node states no shards; set network: { clusterId, shards }')
+    throw new UnsupportedError(`the service node did not report its shards; ${SET_NETWORK}`)
   }
   return isNumbered(shards)
     ? { clusterId, shards }

@@ -1,6 +1,7 @@
 // Decides which nodes serve a shard, and which of them to ask first. Nodes state their shards when they are connected.
 
 import { UnsupportedError } from '../../errors.ts'
+import { SET_NETWORK } from '../lib/shared-texts.ts'
 import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer } from './service-peers.ts'
 
@@ -93,7 +94,7 @@ export function createUnservedError(
 ): UnsupportedError {
   const topics = [...new Set(requests.map(({ pubsubTopic }) => pubsubTopic))]
   return new UnsupportedError(
-    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}; connect to a node that does, or set network: { clusterId, shards }`
+    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}; connect to a node that does, or ${SET_NETWORK}`
   )
 }
 

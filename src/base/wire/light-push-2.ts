@@ -1,4 +1,5 @@
 import { InvalidMessageError } from '../../errors.ts'
+import { createMissingFieldError } from './defects.ts'
 import { type PushRpc as EncodedPushRpc, PushRpcFields } from './generated/light-push-2.ts'
 import { readFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
@@ -42,14 +43,16 @@ export function encodeLegacyPushRequest({
 export function decodeLegacyPushRequest(bytes: Uint8Array): LegacyPushRequest {
   const { requestId, request } = readFields<EncodedPushRpc>(bytes, PushRpcFields)
   if (requestId === undefined || request === undefined) {
-    throw new InvalidMessageError(
-      `light push request has no ${requestId === undefined ? 'request id' : 'request'}`
+    throw createMissingFieldError(
+      'the light push request',
+      requestId === undefined ? 'request_id' : 'request'
     )
   }
   const { pubsubTopic, message } = request
   if (pubsubTopic === undefined || message === undefined) {
-    throw new InvalidMessageError(
-      `light push request has no ${pubsubTopic === undefined ? 'pubsub topic' : 'message'}`
+    throw createMissingFieldError(
+      'the light push request',
+      pubsubTopic === undefined ? 'pubsub_topic' : 'message'
     )
   }
   return { requestId, pubsubTopic, message }

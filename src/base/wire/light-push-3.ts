@@ -1,4 +1,4 @@
-import { InvalidMessageError } from '../../errors.ts'
+import { createMissingFieldError } from './defects.ts'
 import {
   type LightPushRequest as EncodedLightPushRequest,
   type LightPushResponse as EncodedLightPushResponse,
@@ -53,8 +53,9 @@ export function decodeLightPushRequest(bytes: Uint8Array): LightPushRequest {
     LightPushRequestFields
   )
   if (requestId === undefined || message === undefined) {
-    throw new InvalidMessageError(
-      `light push request has no ${requestId === undefined ? 'request id' : 'message'}`
+    throw createMissingFieldError(
+      'the light push request',
+      requestId === undefined ? 'request_id' : 'message'
     )
   }
   return { requestId, message, ...(pubsubTopic === undefined ? undefined : { pubsubTopic }) }

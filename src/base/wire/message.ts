@@ -1,5 +1,5 @@
-import { InvalidMessageError } from '../../errors.ts'
 import { MAX_META_BYTES, type WakuMessage } from '../message/message.ts'
+import { createDefectError } from './defects.ts'
 import { type WakuMessage as EncodedWakuMessage, WakuMessageFields } from './generated/message.ts'
 import { readFields, unlessEmpty } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
@@ -48,7 +48,10 @@ export function decodeWakuMessage(bytes: Uint8Array): WakuMessage {
     ephemeral
   } = readFields<EncodedWakuMessage>(bytes, WakuMessageFields)
   if (meta !== undefined && meta.length > MAX_META_BYTES) {
-    throw new InvalidMessageError(`meta of ${meta.length} bytes exceeds ${MAX_META_BYTES}`)
+    throw createDefectError(
+      `the meta field has ${meta.length} bytes, but the limit is ${MAX_META_BYTES}`,
+      { kind: 'too-long', field: 'meta' }
+    )
   }
   return {
     payload: new Uint8Array(payload ?? []),

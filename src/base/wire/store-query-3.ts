@@ -1,4 +1,5 @@
 import { InvalidMessageError } from '../../errors.ts'
+import { createMissingFieldError } from './defects.ts'
 import {
   type StoreQueryRequest as EncodedStoreQueryRequest,
   type StoreQueryResponse as EncodedStoreQueryResponse,
@@ -94,7 +95,7 @@ export function decodeStoreQueryRequest(bytes: Uint8Array, maxCount: number): St
     ...rest
   } = readFields<EncodedStoreQueryRequest>(bytes, StoreQueryRequestFields, maxCount)
   if (requestId === undefined) {
-    throw new InvalidMessageError('store query request has no request id')
+    throw createMissingFieldError('the store query', 'request_id')
   }
   return { requestId, includeData, paginationForward, ...rest }
 }

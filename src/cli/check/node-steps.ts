@@ -1,3 +1,4 @@
+import { BLOCKED_PORT } from '../../base/lib/shared-texts.ts'
 import { formatPubsubTopic, type NetworkConfig } from '../../base/message/index.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { Service } from '../../index.ts'
@@ -53,11 +54,8 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
         statedClusterId = mismatch.remoteClusterId ?? 0
         return mismatch
       }
-      if (describeError(error).includes('block this port')) {
-        throw new Fault(
-          'browsers and Node.js block this port',
-          'Move the node to another port, such as 443 or 8000.'
-        )
+      if (describeError(error).includes(BLOCKED_PORT)) {
+        throw new Fault(BLOCKED_PORT, 'Move the node to another port, such as 443 or 8000.')
       }
       await check.probe(signal) // A limit may have been reached since the last step.
       throw error

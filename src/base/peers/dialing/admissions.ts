@@ -11,7 +11,8 @@ const ASK_MS = 5_000
 
 const TURNED_AWAY = 'the node closes the connection right after the handshake'
 const FULL = `${TURNED_AWAY}; it may be full`
-const LOCKED_OUT =
+/** `waku-light-sdk` prints this warning because it names the `privateKey` option. */
+export const LOCKED_OUT =
   `${TURNED_AWAY}; it may be full, or still hold another connection of this peer id, which can last 16 minutes after a change of ` +
   'network. To get back at once, use a new key: leave out privateKey, or start your own libp2p with another one'
 

@@ -97,10 +97,9 @@ export function toNotStoredError(
   forgotten: Forgotten | undefined
 ): NotStoredError {
   const { ids = [], count = 0, isLost } = forgotten ?? {}
-  const dropped = `${count} ${isLost ? 'have failed' : 'could not be confirmed'}, and were dropped from the full outbox`
+  const dropped = `the outbox was full, so it dropped ${count} ${isLost ? 'failed' : 'unconfirmed'} ${count === 1 ? 'message' : 'messages'}`
   const reasons = [reason, forgotten && dropped].filter(Boolean).join('; ')
-  const error = new NotStoredError([...new Set([...ids, ...missing])], reasons)
-  // Only the last ids are known.
-  error.message = error.message.replace(/\d+/, `${error.ids.length + count - ids.length}`)
-  return error
+  const known = [...new Set([...ids, ...missing])]
+  // Only the last ids of the dropped messages are known.
+  return new NotStoredError(known, reasons, known.length + count - ids.length)
 }

@@ -1,0 +1,60 @@
+// The texts that this node sends to clients in place of a status code, or with one.
+//
+// Deployed clients match the words that the comments quote, so never change those. Take care with new words too: clients also look
+// for "timestamp", "size", "maximum", "rln" and others in any refusal. `test/client-texts.node.spec.ts` has their patterns.
+// The texts that imitate logos-delivery are in `protocols/`, and are compared with recordings of that node.
+
+/** The status code and the description of each refusal. */
+export const REFUSALS = {
+  application: [403, "this node does not serve the content topic's application"],
+  'no-content-topics': [
+    403,
+    'this node only accepts queries that specify content topics or hashes'
+  ],
+  'long-search': [403, 'the query would scan too much unrelated history; specify content topics'],
+  authorize: [403, 'this client is not allowed to do that'],
+  // Channels take "check permissions" as a reason to register their peer id again.
+  'authorize-down': [503, 'the node cannot check permissions right now; try again later'],
+  // Clients match "check whether".
+  'authorize-failed': [403, 'the node could not check whether this client is allowed to do that'],
+  validate: [400, "this node does not accept the message's content"],
+  'validate-down': [503, 'the node cannot validate messages right now; try again later'],
+  removed: [400, "this node's operator has removed the message"],
+  // Clients match "budget".
+  budget: [429, 'this IP address has used up its budget; try again later'],
+  // Clients match "too many requests".
+  busy: [429, 'the node is checking too many requests; try again later']
+} as const
+
+/** Light push 2 has no status codes, so one of these prefixes stands in for each. Clients match all of them. */
+export const REFUSAL_KINDS = {
+  400: 'validation failed',
+  403: 'forbidden',
+  429: 'TOO_MANY_REQUESTS',
+  503: 'TOO_MANY_REQUESTS'
+} as const
+
+/** Which part of a budget is used up. Clients match both, and only let a small message overtake one that was refused for its size. */
+export const BUDGET_LIMITS = { bytes: 'too many bytes', messages: 'too many messages' } as const
+
+/** Why the archive failed. Clients match "disk is full". */
+export const ARCHIVE_FAILURES = {
+  full: "the node's disk is full",
+  other: "the node's database is unavailable"
+} as const
+
+/** Why a subscription doesn't fit. These are logos-delivery's texts, and clients match "maximum". */
+export const SUBSCRIPTION_LIMITS = {
+  criteria: 'peer has reached maximum number of filter criteria',
+  subscribers: 'node has reached maximum number of subscriptions'
+} as const
+
+/** Tells the sender of a published message if its timestamp was too far from the node's clock. Clients match the whole text. */
+export function describeUnstored({ lead }: { readonly lead?: bigint }): string | undefined {
+  if (lead === undefined) {
+    return undefined
+  }
+  const seconds = Math.ceil(Math.abs(Number(lead)) / 1e9)
+  const direction = lead > 0n ? 'ahead of' : 'behind'
+  return `not stored: the timestamp is ${seconds} s ${direction} the node's clock`
+}

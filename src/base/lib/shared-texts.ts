@@ -1,0 +1,10 @@
+// The parts of error messages that the command looks for, so that it can give advice in terms of its own flags.
+
+/** What to do if the network can't be learnt from the service nodes. */
+export const SET_NETWORK = 'set network: { clusterId, shards }'
+
+/** Why a WebSocket doesn't open on a port that the Fetch standard lists as bad. */
+export const BLOCKED_PORT = 'browsers and Node.js block this port'
+
+/** Separates what is wrong with a malformed address from the URL to use instead. */
+export const TRY_URL = '; try '
