@@ -8,7 +8,7 @@ import { sqliteStorage } from 'waku-light/sqlite'
 const [address, key] = process.argv.slice(2)
 if (!address?.trim() || address.startsWith('-')) {
   console.error(
-    'Usage: npx node examples/bot.ts MULTIADDR [KEY]\n`npm start` prints two addresses.'
+    'Usage: npx node examples/bot.ts MULTIADDR [KEY]\nRun `npm start` to get an address.'
   )
   process.exit(2)
 }
@@ -35,7 +35,7 @@ try {
   })
 
   const since = new Date() // Counts only at the very first start, which would otherwise answer the history.
-  console.log('Join the room "bots" on the example page, and say something.')
+  console.log('Join the room "bots" on the example page and say something.')
   await chat.consume(
     'echo',
     async ({ id, data, isOwn }) => {

@@ -30,6 +30,6 @@ await resume
 
 // Reads 100 older messages, as when somebody scrolls back.
 const hasMore = await resume.loadOlder(100)
-console.log(hasMore ? 'There are older messages.' : 'This is the whole history.')
+console.log(hasMore ? 'There are older messages.' : 'There are no older messages.')
 
 await node.close()

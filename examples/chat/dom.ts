@@ -6,7 +6,7 @@ export function find<T extends Element>(
 ): T {
   const element = root.querySelector(selector)
   if (!(element instanceof type)) {
-    throw new Error(`the page has no ${selector}`)
+    throw new Error(`no ${type.name} matches ${selector}`)
   }
   return element
 }

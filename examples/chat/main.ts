@@ -93,7 +93,7 @@ async function open(options: RoomOptions): Promise<Room> {
       find('#not-opened', HTMLElement).hidden = false
       setText(
         '#not-opened',
-        `This room cannot be opened. Is the link complete? ${(error as Error).message}`
+        `Could not open this room. Check that you have the full link. (${(error as Error).message})`
       )
       throw error
     }
@@ -105,9 +105,9 @@ function showStatus({ status }: Room): void {
   const isOffline = connection === 'offline'
   const isCutOff = !navigator.onLine || (offlineSwitch.checked && isOffline)
   const problem = isCutOff
-    ? 'You are offline. What you write is kept, and sent when you are back.'
+    ? 'You are offline. Your messages will be sent when you reconnect.'
     : isOffline && error !== undefined
-      ? 'No service node can be reached. What you write is kept, and sent as soon as one answers.'
+      ? 'Cannot reach a service node. Your messages will be sent when the connection is back.'
       : ''
   const state = problem !== '' ? 'Offline' : isOffline ? 'Connecting' : 'Connected'
   find('#connection', HTMLElement).dataset['state'] = state
@@ -135,7 +135,7 @@ function enableComposer(room: Room): void {
       setText('#not-sent', '')
     } catch (error) {
       input.value = text + input.value
-      setText('#not-sent', `This cannot be sent: ${(error as Error).message}`)
+      setText('#not-sent', `Could not send your message: ${(error as Error).message}`)
     }
   }
   form.addEventListener('submit', (event) => {
@@ -168,7 +168,7 @@ function enableInvitation(): void {
           button.textContent = 'Link copied'
           setTimeout(() => (button.textContent = label), 2_000)
         },
-        () => prompt('Send this link to somebody:', link.href)
+        () => prompt('Share this link:', link.href)
       )
     })
   }

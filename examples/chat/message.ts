@@ -8,19 +8,20 @@ const GROUP_MS = 5 * 60_000
 /** Longer messages are shortened until somebody wants to read them. */
 const MAX_CHARACTERS = 1_000
 const MAX_LINES = 15
-const DELETE_QUESTION = 'Delete this for everyone? Nodes and other programs keep their copies.'
+const DELETE_QUESTION =
+  'Delete this message for everyone? Nodes and other apps will keep their copies.'
 
 const STATUS_LABELS = {
   sending: 'Waiting to be sent',
   published: 'Sent',
-  stored: 'Sent, and stored for those who come later',
-  unknown: 'Nobody may have received this.',
-  failed: 'This was not sent.'
+  stored: 'Sent and saved to the history',
+  unknown: 'May not have been sent.',
+  failed: 'Not sent.'
 }
 
 const LABELS_WITH_REASON: Partial<typeof STATUS_LABELS> = {
-  published: 'Sent, but store nodes do not keep it',
-  stored: 'Stored, but people at other nodes may not get it'
+  published: 'Sent, but not saved to the history',
+  stored: 'Saved, but may not reach people on other nodes'
 }
 
 const template = find('#message', HTMLTemplateElement)
@@ -115,7 +116,7 @@ export class MessageView {
   async showQuote(room: Room): Promise<void> {
     if (this.message?.data.target === undefined) return
     const quoted = await room.get(this.message.data.target)
-    const { text, note } = quoted ? read(quoted) : { text: 'Not on this device', note: '' }
+    const { text, note } = quoted ? read(quoted) : { text: 'Message not on this device', note: '' }
     this.#find('.quote bdi').textContent = quoted?.data.nick ?? ''
     this.#find('.quote i').textContent = note
     this.#find('.quote p').textContent = text

@@ -142,11 +142,12 @@ export class MessagesView {
   #showHistory(): void {
     const isEmpty = this.#messages.length === 0 && this.#older === 'end'
     const { undecodable } = this.#room.status
-    const hidden = undecodable > 0 ? ` Not shown: ${undecodable} that this page cannot read.` : ''
+    const noun = undecodable === 1 ? 'message' : 'messages'
+    const hidden = undecodable > 0 ? ` ${undecodable} unreadable ${noun} hidden.` : ''
     const texts = {
       more: this.#isLoading ? 'Loading messages…' : '',
       end: `This is the beginning of ${this.#title}.${hidden}`,
-      offline: 'Older messages appear when there is a connection.'
+      offline: 'Older messages will load when you reconnect.'
     }
     find('#history', HTMLElement).textContent = isEmpty ? hidden : texts[this.#older]
     find('#empty', HTMLElement).hidden = !isEmpty

@@ -55,7 +55,7 @@ async function connect(serviceNodes: readonly string[]): Promise<LightNode> {
   node = isOffline ? undefined : await createLightNode({ serviceNodes })
   if (node === undefined || isOffline) {
     await node?.close()
-    throw new Error('the page is switched offline')
+    throw new Error('offline mode is on')
   }
   return node
 }

@@ -4,9 +4,9 @@ import { FilterClient } from 'waku-light/filter'
 import { createLightNode, type LightNode } from 'waku-light/node'
 
 const PROBLEMS = {
-  published: 'Your message may not be in the history.',
+  published: 'Your message was sent, but may not appear in the history.',
   failed: 'Your message was not sent. Try again.',
-  unknown: 'Your message may have been sent. Look at the newest page before you send it again.'
+  unknown: 'Your message may have been sent. Check the latest messages before sending it again.'
 }
 type Outcome = { status: keyof typeof PROBLEMS; error?: Error; anchor?: string | undefined }
 
@@ -33,7 +33,7 @@ if (serviceNodes.length > 0) {
   try {
     showFeed(node)
   } catch {
-    setText('#state', 'This link is damaged.')
+    setText('#state', 'This link is invalid.')
   }
 }
 
@@ -59,7 +59,9 @@ function showFeed(node: LightNode): void {
     newer.disabled = !hasNewer
     const state = status === 'loading' ? 'Loading…' : hasNewer ? '' : 'New messages appear here.'
     const isJunk = error?.code === 'ERR_INVALID_MESSAGE'
-    const problem = isJunk ? 'The messages here are not text.' : 'Cannot read messages right now.'
+    const problem = isJunk
+      ? 'These messages cannot be shown as text.'
+      : 'Cannot load messages right now.'
     setText('#state', error ? problem : state)
     if (error) console.warn(error)
   })
@@ -83,7 +85,7 @@ async function send(node: LightNode): Promise<void> {
 function toItem({ anchor, data, time }: DecodedMessage<string>): HTMLElement {
   const [item, link] = [document.createElement('li'), document.createElement('a')]
   link.href = linkTo({ around: anchor })
-  link.textContent = time ? new Date(time).toLocaleString() : 'No time'
+  link.textContent = time ? new Date(time).toLocaleString() : 'Unknown time'
   item.append(link, data) // as text, never as HTML
   return Object.assign(item, { id: anchor, ariaCurrent: anchor === around ? 'true' : null })
 }

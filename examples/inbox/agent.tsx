@@ -24,7 +24,7 @@ export function Agent({ me, onLogOut }: { me: User; onLogOut: () => Promise<void
           <h1>Inbox</h1>
           <Confirm
             label="Log out"
-            question="Delete all conversations and your key from this browser? Nobody can read what visitors write to your link after that."
+            question="Delete all conversations and your key from this browser? No one will be able to read new messages sent to your link."
             onConfirm={onLogOut}
           />
         </header>
@@ -89,7 +89,7 @@ function Row({ me, visitor, name, pane, isSelected, onSelect, onLeave }: RowProp
     >
       <Confirm
         label="Leave"
-        question="Delete this conversation from this browser? Unsent answers are dropped. The visitor keeps a copy, and the whole conversation returns if they write again, with the messages that you deleted."
+        question="Delete this conversation from this browser? Unsent replies will be discarded. The visitor keeps their copy. If they write again, the whole conversation will reappear, including messages you deleted."
         onConfirm={() => onLeave().then(() => localStorage.removeItem(openedKey))}
       />
     </Thread>
@@ -123,12 +123,12 @@ function Invitation({ link }: { link: string }): ReactNode {
   const copy = (): void => {
     navigator.clipboard.writeText(link).then(
       () => setLabel('Copied'),
-      () => setLabel('Cannot copy')
+      () => setLabel('Copy failed')
     )
   }
   return (
     <footer className="invitation">
-      <p>Anybody with your link can write to you privately.</p>
+      <p>Anyone with your link can message you privately.</p>
       <button className="primary" onClick={copy} onBlur={() => setLabel('Copy link')}>
         {label}
       </button>

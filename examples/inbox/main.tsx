@@ -14,7 +14,7 @@ const show = (page: ReactNode): void => root.render(<StrictMode>{page}</StrictMo
 
 start().catch((error: unknown) =>
   show(
-    <Card title="This page cannot start">
+    <Card title="Something went wrong">
       <p role="alert">{messageOf(error)}</p>
     </Card>
   )
@@ -39,7 +39,7 @@ async function readAgent(text: string): Promise<Uint8Array> {
     await encrypt(new Uint8Array(), { publicKey }) // One wrong character makes it no public key.
     return publicKey
   } catch (cause) {
-    throw new Error(`The link is damaged. Please copy it again. (${messageOf(cause)})`, { cause })
+    throw new Error(`This link is invalid. Please copy it again. (${messageOf(cause)})`, { cause })
   }
 }
 
@@ -61,7 +61,7 @@ async function logOut({ storage }: User): Promise<void> {
 function showLeft(): void {
   show(
     <Card title="You have left">
-      <p>Your messages and your key are deleted from this browser.</p>
+      <p>Your messages and your key have been deleted from this browser.</p>
       <a href={location.href}>Start again</a>
     </Card>
   )
@@ -73,7 +73,7 @@ function NodeForm(): ReactNode {
       <form>
         {recipient !== null && <input type="hidden" name="to" value={recipient} />}
         <label>
-          Address of a service node
+          Service node address
           <input name="node" required placeholder="ws://127.0.0.1:8100" />
         </label>
         <button className="primary">Connect</button>

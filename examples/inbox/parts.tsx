@@ -18,12 +18,12 @@ export function Card({ title, children }: { title: string; children: ReactNode }
 /** Says what is wrong with the connection or the storage. */
 export function Trouble({ status, error }: { status: ChannelStatus; error?: Error }): ReactNode {
   if (hasErrorCode(error, 'ERR_STORAGE', 'ERR_STORAGE_FULL', 'ERR_INVALID_ARGUMENT')) {
-    return <p className="notice">This page has a problem: {error.message}</p>
+    return <p className="notice">Something went wrong: {error.message}</p>
   }
   if (status.connection === 'offline') {
     return (
       <p className="notice delayed" title={error?.message}>
-        No connection. What you write is kept, and sent later.
+        No connection. Your messages will be sent when you reconnect.
       </p>
     )
   }

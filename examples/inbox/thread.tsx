@@ -10,7 +10,7 @@ const STATUS: Record<MessageStatus, string> = {
   sending: 'Waiting',
   published: 'Sent',
   stored: 'Stored',
-  unknown: 'Maybe not sent',
+  unknown: 'Unconfirmed',
   failed: 'Not sent'
 }
 
@@ -48,10 +48,10 @@ export function Thread({ chat, title, tag, isShown, send, onBack, children }: Pr
 
   async function remove({ id, status }: ChannelMessage<Note>): Promise<void> {
     if (status === 'sending' && (await channel?.cancel(id)) === 'cancelled') {
-      setNotice('Deleted. It was never sent.')
+      setNotice('Message deleted before it was sent.')
     } else {
       await channel?.remove(id)
-      setNotice('Deleted from this browser. The other side may still have it.')
+      setNotice('Deleted from this browser. The other person may still have it.')
     }
   }
 
@@ -61,8 +61,8 @@ export function Thread({ chat, title, tag, isShown, send, onBack, children }: Pr
 
   async function loadOlder(): Promise<void> {
     const result = await channel?.loadOlder()
-    if (result === 'end') setNotice('This is the whole conversation.')
-    if (result === 'offline') setNotice('Older messages need a connection.')
+    if (result === 'end') setNotice('No older messages.')
+    if (result === 'offline') setNotice('Reconnect to load older messages.')
   }
 
   const mayHaveOlder = messages.length >= 20 && status.completeSince?.getTime() !== 0

@@ -28,8 +28,8 @@ export function Visitor({ me, agent, onLogOut }: Props): ReactNode {
 
   if (name === null) {
     return (
-      <Card title="Write to support">
-        <p>Only you and support can read this conversation. You need no account.</p>
+      <Card title="Contact support">
+        <p>Only you and support can read this conversation. No account needed.</p>
         <form action={join}>
           <label>
             Your name
@@ -51,7 +51,7 @@ export function Visitor({ me, agent, onLogOut }: Props): ReactNode {
       <Thread chat={chat} title="Support" send={send} isShown>
         <Confirm
           label="Leave"
-          question="Delete this conversation and your key from this browser? Unsent messages are dropped, and you cannot read later answers. Support keeps its copy."
+          question="Delete this conversation and your key from this browser? Unsent messages will be discarded, and you will not see any new replies. Support keeps its copy."
           onConfirm={leave}
         />
       </Thread>

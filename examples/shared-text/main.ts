@@ -10,7 +10,7 @@ const KEPT_MS = 3 * 60 * 60_000
 const LABELS = {
   Sent: 'All changes sent',
   Sending: 'Sending…',
-  Offline: 'Offline: changes are kept, and sent later'
+  Offline: 'Offline: changes will be sent later'
 }
 
 const parameters = new URLSearchParams(location.search)
@@ -22,7 +22,7 @@ if (serviceNodes.length === 0) {
   find('form', HTMLElement).hidden = false
 } else {
   await edit().catch((error: Error) =>
-    setText('#problem', `This text cannot be opened: ${error.message}`)
+    setText('#problem', `Could not open this document: ${error.message}`)
   )
 }
 

@@ -53,7 +53,10 @@ export function getShared(): Shared {
 export function setDefaultBootstrap(bootstrap: DefaultBootstrap): void {
   const { serviceNodes, network, proof, ...others } = bootstrap ?? {}
   if (typeof bootstrap !== 'object' || bootstrap === null || Object.keys(others).length > 0) {
-    throw new InvalidArgumentError('bootstrap', 'must be { serviceNodes, network, proof }')
+    throw new InvalidArgumentError(
+      'bootstrap',
+      'must be an object with no properties other than serviceNodes, network and proof'
+    )
   }
   if (network !== undefined) {
     assertNetworkConfig(network)
@@ -67,7 +70,7 @@ export function setDefaultBootstrap(bootstrap: DefaultBootstrap): void {
   }
   const shared = getShared()
   if (shared.isPublicInUse) {
-    warn('setDefaultBootstrap came too late for a node that exists; call it before createLightNode')
+    warn('setDefaultBootstrap does not affect existing nodes; call it before createLightNode')
   }
   shared.bootstrap = { serviceNodes: serviceNodes?.slice(), network, proof }
 }

@@ -12,7 +12,7 @@ export function runDiscovery(factory: unknown, { node, signal }: Session): void 
         node.addServiceNode(address.includes('/p2p/') ? address : `${address}/p2p/${id.toString()}`)
         return ''
       } catch (error) {
-        return `address skipped: ${String(error)}`
+        return `skipped a discovered address: ${String(error)}`
       }
     })
     if (errors.every(Boolean)) {

@@ -128,7 +128,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
 
   override addEventListener(...args: Parameters<EventTarget['addEventListener']>): void {
     if (!/^(peer:(discovery|connect|identify|disconnect)|connection:(open|close))$/.test(args[0])) {
-      warnUnsupported(`the libp2p event ${args[0]}`, 'use peer:connect and peer:disconnect')
+      warnUnsupported(`the libp2p ${args[0]} event`, 'use peer:connect and peer:disconnect')
     }
     super.addEventListener(...args)
   }
@@ -222,7 +222,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
         return performance.now() - startMs
       }
     }
-    throw new ConnectionError('the node did not answer the ping')
+    throw new ConnectionError('the node did not respond to the ping')
   }
 }
 
@@ -234,7 +234,7 @@ function toText(target: Target): string {
 }
 
 function notKnown(): never {
-  throw new ConnectionError('this peer is not among the service nodes')
+  throw new ConnectionError('the peer is not a known service node')
 }
 
 function refuse(owner: string, names: readonly string[]): object {

@@ -184,7 +184,10 @@ export class LightPush implements ILightPush {
     const size = messageSizeBytes(encoded)
     const relayedSize = size + encoder.pubsubTopic.length + RELAY_BYTES
     if (NODE_LIMITS.some((limit) => size <= limit && relayedSize > limit)) {
-      stop(failure, 'nodes drop this size without an error')
+      stop(
+        failure,
+        'the message is so close to a common size limit that nodes may silently drop it'
+      )
     }
     const { timestamp, meta } = encoded
     if (message.timestamp || meta || !timestamp) {
@@ -244,7 +247,7 @@ function toResult(session: Session, result: PushResult, isFound = false): LightP
     if (status === (isFound ? 'unknown' : 'published')) {
       successes.push(peerId)
     } else if (!servesShard(session, id, result.pubsubTopic)) {
-      cause = `${id} serves other shards: ${String(error)}`
+      cause = `${id} does not serve this shard: ${String(error)}`
     } else if (reason !== 'no-answer') {
       // Only light push 2 has no status code.
       const isProof = !statusCode && /rln (proof|validation)/i.test(statusDesc)
@@ -263,7 +266,7 @@ function toResult(session: Session, result: PushResult, isFound = false): LightP
     waitingUntilMs && failures.length === 0
       ? [{ error: LightPushError.TOO_MANY_REQUESTS }]
       : failures,
-    `${String(cause)}${hint ? `; ${hint}, see setDefaultBootstrap` : ''}`
+    `${String(cause)}${hint ? `; ${hint} (see setDefaultBootstrap)` : ''}`
   )
 }
 
@@ -297,7 +300,7 @@ function fail(
   reason: unknown,
   error = given[0]?.error ?? LightPushError.NO_PEER_AVAILABLE
 ): LightPushSDKResult {
-  warn(`send failed: ${error}: ${String(reason)}`)
+  warn(`send failed (${error}): ${String(reason)}`)
   const failures = given.length > 0 ? given : [{ error: LightPushError.NO_PEER_AVAILABLE }]
   return { successes: [], failures }
 }

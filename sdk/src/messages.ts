@@ -159,7 +159,7 @@ export async function decode<T extends IDecodedMessage>(
     }
     return decoded
   } catch (error) {
-    warn(`a decoder failed, and its message was skipped: ${String(error)}`)
+    warn(`skipped a message because its decoder threw an error: ${String(error)}`)
     return undefined
   }
 }

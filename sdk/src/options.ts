@@ -152,8 +152,8 @@ function warnAboutOptions(options: SdkOptions): void {
   warnAboutOthers('', options, [...known, ...groups], 'see waku-light-sdk/README.md#options')
   if (libp2p?.transports) {
     warnUnsupported(
-      'the option libp2p.transports',
-      'websockets and, outside browsers, TCP are built in'
+      'the libp2p.transports option',
+      'WebSocket is built in, and so is TCP outside browsers'
     )
   }
   warnAboutOthers(
@@ -162,7 +162,7 @@ function warnAboutOptions(options: SdkOptions): void {
     ['privateKey', 'peerDiscovery', 'filterMultiaddrs', 'hideWebSocketInfo', 'transports'],
     OWN_LIBP2P
   )
-  const automatic = 'nodes are checked and dialed as needed, see numPeersToUse'
+  const automatic = 'connections are managed automatically (see numPeersToUse)'
   warnAboutOthers('filter.', filter, ['numPeersToUse'], automatic)
   warnAboutOthers('connectionManager.', connectionManager, [], automatic)
   if (discovery?.peerExchange) {

@@ -34,7 +34,7 @@ Object.defineProperty(ReliableChannel.prototype, 'syncStatus', {
   get(): SyncStatus {
     warnUnsupported(
       'ReliableChannel.syncStatus',
-      'messages arrive, but do not wait for "syncing" or "synced"'
+      'messages still arrive, but the "syncing" and "synced" events never fire'
     )
     return silent
   }

@@ -105,7 +105,7 @@ export class Store implements IStore {
       (peer) => peer.peerId === peerId?.toString() && peer.services?.includes('store') !== false
     )
     if (query.peerId && !mayAnswer) {
-      warn('the peerId of a query is not that of a store node')
+      warn('the query returned nothing because its peerId is not a known store node')
       return
     }
     const page: StoredMessage[] = []

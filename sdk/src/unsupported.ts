@@ -6,9 +6,9 @@ const MAX_WARNINGS = 100
 /** What has been printed. */
 export const warnings = /* @__PURE__ */ new Set<string>()
 
-export const OWN_LIBP2P = 'use createServicePeers of waku-light with your own libp2p'
+export const OWN_LIBP2P = 'use createServicePeers from waku-light with your own libp2p node'
 export const RUN_A_NODE = 'use lightPush and filter, or run waku-light-service-node'
-export const NAME_NODES = 'use bootstrapPeers or a list in the DNS'
+export const NAME_NODES = 'use bootstrapPeers or DNS discovery'
 
 /** Prints each text once. */
 export function warn(text: string): void {
@@ -32,7 +32,7 @@ export function warnAboutOthers(
 ): void {
   for (const [name, value] of Object.entries(options ?? {})) {
     if (value !== undefined && !known.includes(name)) {
-      warnUnsupported(`the option ${prefix}${name}`, alternative)
+      warnUnsupported(`the ${prefix}${name} option`, alternative)
     }
   }
 }

@@ -35,7 +35,7 @@ export function backUp(app: App): Backup {
   const folder = join(root, '.waku-light-backup')
   if (existsSync(folder)) {
     throw new Error(
-      `Another switch is running, or was killed. ${folder} has the files from before it. Copy them back, except node_modules, then delete that folder and install the app. Do the same in each linked library that has such a folder.`
+      `Another switch is still running or was killed. If it was killed, restore your original files from ${folder} (except node_modules), delete that folder and reinstall your dependencies. Do the same in each linked library that has a backup folder.`
     )
   }
   const projects = listInstallFolders(app)
@@ -66,7 +66,7 @@ export function backUp(app: App): Backup {
   }
   const restore = (): void => {
     if (!saved.every(({ copy }) => existsSync(copy))) {
-      throw new Error(`The backup ${folder} is gone.`)
+      throw new Error(`The backup in ${folder} is missing or incomplete.`)
     }
     for (const { path, link, real, copy } of entries) {
       putBack(copy, real)

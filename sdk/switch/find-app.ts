@@ -34,14 +34,14 @@ const CONFIGURED_FOR = { [PNPM_SETTINGS]: 'pnpm', '.yarnrc.yml': 'yarn', 'bunfig
 /** @param path - the root of the app, or one of its workspaces */
 export async function findApp(path: string): Promise<App> {
   if (!existsSync(join(path, 'package.json'))) {
-    throw new Error(`There is no package.json in ${path}. Give the folder of your app.`)
+    throw new Error(`There is no package.json in ${path}. Pass the path to your app.`)
   }
   const folder = realpathSync(path)
   readJson(join(folder, 'package.json'))
   const app = await readApp(findRoot(folder), 'npm')
   if (!app.projects.includes(folder)) {
     throw new Error(
-      `${folder} is inside the workspace ${app.root}, but not a member. Add it there.`
+      `${folder} is inside the workspace ${app.root}, but is not one of its packages. Add it to the workspace first.`
     )
   }
   return app
@@ -69,12 +69,12 @@ export function listLockFiles(folder: string): string[] {
 
 async function readApp(root: string, defaultManager: string): Promise<App> {
   if (root === CLONE) {
-    throw new Error(`${root} belongs to waku-light itself. Give the folder of your app.`)
+    throw new Error(`${root} belongs to waku-light itself. Pass the path to your app.`)
   }
   const manager = findManager(root) ?? defaultManager
   if (manager !== 'npm' && manager !== 'pnpm') {
     throw new Error(
-      `${root} uses ${manager}, and this command supports only npm and pnpm. Use a bundler alias instead: see sdk/README.md.`
+      `${root} uses ${manager}, but this command supports only npm and pnpm. Use a bundler alias instead (see sdk/README.md).`
     )
   }
   const members = manager === 'npm' ? listNpmWorkspaces(root) : await listPnpmWorkspaces(root)
@@ -108,7 +108,7 @@ function findManager(root: string): string | undefined {
   const locked = find(LOCK_FILES)
   if (locked.length > 1) {
     throw new Error(
-      `${root} has lock files of ${locked.join(' and ')}. Delete the one that you do not use, or set "packageManager" in package.json.`
+      `${root} has lock files for ${locked.join(' and ')}. Delete the one that you do not use, or set "packageManager" in package.json.`
     )
   }
   return locked[0] ?? find(INSTALLED_BY)[0] ?? find(CONFIGURED_FOR)[0] ?? (pnpm && 'pnpm')

@@ -40,8 +40,12 @@ export async function installOriginal(app: App): Promise<boolean> {
     if (CURABLE.test(message)) {
       return false
     }
-    const hint = 'If it needs a flag, put that in its .npmrc, as in `legacy-peer-deps=true`.'
-    throw new Error(`${app.root} cannot be installed as it is. ${hint} ${message}`, { cause })
+    const hint =
+      'If the install needs a flag, set it in .npmrc (for example, `legacy-peer-deps=true`).'
+    throw new Error(
+      `Could not install the existing dependencies of ${app.root}. ${hint}\n${message}`,
+      { cause }
+    )
   }
 }
 

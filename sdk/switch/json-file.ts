@@ -45,7 +45,10 @@ export function readJson<T = Manifest>(file: string): T {
     }
     return value as T
   } catch (cause) {
-    throw new Error(`Cannot read ${file}: ${(cause as Error).message}. Repair it first.`, { cause })
+    throw new Error(
+      `Cannot read ${file}: ${(cause as Error).message}. Fix the file and try again.`,
+      { cause }
+    )
   }
 }
 

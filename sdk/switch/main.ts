@@ -51,7 +51,7 @@ async function main(folder: string): Promise<void> {
     }
     await switchParts(parts)
     await runScripts(parts, () => {
-      caveat = ' Install scripts have run, and what they wrote may remain.'
+      caveat = ' Files written by install scripts may remain.'
     })
     warn(parts)
     await assertNotInterrupted()
@@ -64,12 +64,12 @@ async function main(folder: string): Promise<void> {
   }
   console.log(`
 Switched. Commit the changed files together with ${VENDOR}/. To update, run this command again.
-To undo it, revert these files, delete ${VENDOR}/ and node_modules, and run \`${app.manager} install\`.`)
+To undo the switch, revert those files, delete ${VENDOR}/ and node_modules, and run \`${app.manager} install\`.`)
   const libraries = parts.filter((part) => part.app !== app).map((part) => part.app.root)
   if (libraries.length > 0) {
     console.log(`${toList('Do the same in these linked libraries:', libraries)}\n`)
   }
-  console.log(`Next, choose your nodes with setDefaultBootstrap from '${SDK}': see sdk/README.md.`)
+  console.log(`Next, choose your nodes with setDefaultBootstrap from '${SDK}' (see sdk/README.md).`)
 }
 
 /** Starts with the last backup, because an earlier one may have an earlier state of the same files. Returns the outcome. */
@@ -85,7 +85,7 @@ function restore(backups: readonly Backup[]): string {
   if (errors.length > 0) {
     return `The app could NOT be restored. ${errors.join(' ')}`
   }
-  return `The app is as it was${backups.length > 1 ? ', and so are its linked libraries' : ''}.`
+  return `The app ${backups.length > 1 ? 'and its linked libraries have' : 'has'} been restored.`
 }
 
 function mayHaveSdk({ original }: Part): boolean {

@@ -102,7 +102,7 @@ async function assertCommittable(root: string, tarball: string): Promise<void> {
     )
   if ((await isIgnored(tarball)) && !(await isIgnored('package.json'))) {
     throw new Error(
-      `Git ignores ${VENDOR}/, so other clones of the app could not be installed. Add the line \`!${VENDOR}/\` to the end of its .gitignore.`
+      `Git ignores ${VENDOR}/, so installs would fail in other clones of your app. Add the line \`!${VENDOR}/\` to the end of your .gitignore.`
     )
   }
   await assertNotInterrupted()

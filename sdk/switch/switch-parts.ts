@@ -5,7 +5,7 @@ import type { App } from './find-app.ts'
 import { usesLibrary } from './imports.ts'
 import { installSwitched, installWithScripts, rebuild, uninstall } from './install.ts'
 import { readInstalled } from './installed.ts'
-import { declares, OUR_SDK, readJson } from './json-file.ts'
+import { declares, OUR_SDK, readJson, SDK } from './json-file.ts'
 import { override } from './override.ts'
 import { pack, removeOtherTarballs, writeTarball } from './pack.ts'
 import type { Part } from './plan.ts'
@@ -18,7 +18,7 @@ export async function switchParts(parts: readonly Part[]): Promise<void> {
   for (const part of parts) {
     const tarball = await writeTarball(part.home, content)
     const changes = await edit(part, tarball)
-    const added = `${relative(part.app.root, tarball)}: ${OUR_SDK}, with waku-light inside`
+    const added = `${relative(part.app.root, tarball)}: ${OUR_SDK} (includes waku-light)`
     const where = parts.length > 1 ? ` in ${part.app.root}` : ''
     const isSame = changes.length === 0
     console.log(isSame ? `\nUp to date${where}.` : toList(`Changes${where}:`, [added, ...changes]))
@@ -59,7 +59,9 @@ export async function runScripts(parts: readonly Part[], onStart: () => void): P
   for (const { app, original } of parts.filter(({ isServed }) => !isServed)) {
     const installed = readInstalled(app)
     if (original?.unpacked === undefined) {
-      console.log(`\n${app.root} was not installed. Installing it with its scripts`)
+      console.log(
+        `\nInstalling the dependencies of ${app.root} for the first time, with install scripts enabled`
+      )
       onStart()
       await installWithScripts(app, installed)
     } else {
@@ -72,7 +74,7 @@ export function warn(parts: readonly Part[]): void {
   for (const { app, problem } of parts) {
     if (problem !== undefined) {
       console.log(
-        `\nWarning: ${problem}. The app is switched, but an install in that folder may still get the original.`
+        `\nWarning: ${problem}. The app has been switched, but installing in that folder may still fetch the original ${SDK}.`
       )
     }
     if (hasLibrary(app)) {
@@ -83,7 +85,7 @@ export function warn(parts: readonly Part[]): void {
     listUnpublishable(app).map((file) => join(app.root, file))
   )
   if (unpublishable.length > 0) {
-    const title = 'Warning: do not publish these, because their users would lack the tarball:'
+    const title = 'Warning: do not publish these packages, because they depend on a local tarball:'
     console.log(toList(title, unpublishable))
   }
 }

@@ -25,7 +25,7 @@ export function assertSwitched({ root }: App, { ofApp }: Installed): void {
   const failed = users.filter(({ isSwitched }) => !isSwitched).map(({ id }) => id)
   if (failed.length > 0) {
     throw new Error(
-      `Not switched: ${failed.join(', ')}. A library that bundles or shrinkwraps its own SDK cannot be overridden. Use a bundler alias instead: see sdk/README.md.`
+      `Could not switch ${failed.join(', ')}. Overrides do not apply to a library that bundles or shrinkwraps its own copy of the SDK. Use a bundler alias instead (see sdk/README.md).`
     )
   }
 }
@@ -48,30 +48,39 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
   ]
   if (moved.length > 0) {
     throw new Error(
-      `${toList('The switch would change other versions:', moved).trimStart()}\nAdd these packages to ${join(app.root, 'package.json')}, at the versions that you want, and try again.`
+      `${toList('Switching would change the versions of other packages:', moved).trimStart()}\nPin the versions you want in ${join(app.root, 'package.json')} and try again.`
     )
   }
   const added = [...locked].filter((id) => !original.locked.has(id))
   if (!original.hadLockFile) {
     console.log(`\nCreated ${lockName}.`)
   } else {
-    console.log(`\n${lockName}: ${added.length} packages added, ${removed.length} removed.`)
+    const noun = added.length === 1 ? 'package' : 'packages'
+    console.log(`\n${lockName}: ${added.length} ${noun} added, ${removed.length} removed.`)
   }
   if (original.outdated.length > 0) {
-    const title = `Warning: ${lockName} did not agree with a package.json, so these were replaced or removed:`
+    const title = `Warning: ${lockName} was out of sync with package.json, so these packages were replaced or removed:`
     console.log(toList(title, original.outdated))
   }
   console.log(
     original.isComplete || lost.length === 0
       ? 'The other locked versions are unchanged.'
-      : toList('Warning: it could not be installed before. Check that it does not need:', lost)
+      : toList(
+          'Warning: the install failed before the switch, so check that you do not need these removed packages:',
+          lost
+        )
   )
   const movedWithSdk = [
     ...moves.map(({ text }) => text),
     ...findMovedImports(app, ofLibraries, installed)
   ]
   if (movedWithSdk.length > 0) {
-    console.log(toList('These came with the SDK, and have changed:', movedWithSdk))
+    console.log(
+      toList(
+        'These packages were installed through the SDK and have changed version:',
+        movedWithSdk
+      )
+    )
   }
 }
 
@@ -107,7 +116,7 @@ export function findMoves(before: Installed, after: Installed): Move[] {
       const isKept = versions.length === 0 || versions.includes(version)
       return isKept || !ofAppAfter.has(dependency)
         ? []
-        : [{ text: `${name} of ${id}: ${versions.at(-1)} -> ${version}`, isOfApp }]
+        : [{ text: `${name} (used by ${id}): ${versions.at(-1)} -> ${version}`, isOfApp }]
     })
   })
 }
@@ -123,7 +132,7 @@ function findMovedImports(
       .filter(({ id }) => id === importer.id)
       .map(({ folder }) => findVersion(folder, name, root) ?? 'none')
       .filter((current) => current !== version)
-      .map((current) => `${name} of ${importer.id}: ${version} -> ${current}`)
+      .map((current) => `${name} (used by ${importer.id}): ${version} -> ${current}`)
   )
 }
 
