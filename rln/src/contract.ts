@@ -84,7 +84,7 @@ async function request(
       error?: { message?: string }
     }
     if (typeof result !== 'string' || !/^0x[\da-f]{0,4096}$/i.test(result)) {
-      throw new Error(error?.message ?? 'the answer is no JSON-RPC result')
+      throw new Error(error?.message ?? 'the response is not a valid JSON-RPC result')
     }
     return result.slice(2)
   } catch (error) {

@@ -27,7 +27,7 @@ export function parseRecord(saved: string | undefined): CounterRecord {
     !isMapOf(record.startedAtMs, Number.isFinite) ||
     !isMapOf(record.ledgers, isLedger)
   ) {
-    throw new Error('the record is damaged, or from a newer version')
+    throw new Error('the saved record is corrupt or was written by a newer version')
   }
   return record as CounterRecord
 }

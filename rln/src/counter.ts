@@ -78,7 +78,7 @@ export class Counter {
     if (free[0] === undefined) {
       throw new RlnError(
         'ERR_RLN_NO_QUOTA',
-        `no message id is known to be unused until ${new Date(waitUntilMs).toISOString()}`,
+        `no message id is safe to use until ${new Date(waitUntilMs).toISOString()}`,
         { waitUntilMs }
       )
     }
@@ -91,7 +91,7 @@ export class Counter {
     const { first, last } = this.#settings.messageIds ?? { first: 0, last: limit - 1 }
     assertArgument(
       last < limit,
-      `messageIds.last must be below ${limit}, the limit of the membership`
+      `messageIds.last must be less than the membership's rate limit of ${limit}`
     )
     return Array.from({ length: last - first + 1 }, (_, offset) => first + offset)
   }
@@ -139,7 +139,7 @@ export class Counter {
     } catch (cause) {
       throw new RlnError(
         'ERR_RLN_COUNTER',
-        `cannot save the used message ids, so no proof is made: ${messageOf(cause)}`,
+        `cannot create a proof because the used message ids could not be saved: ${messageOf(cause)}`,
         { cause }
       )
     }

@@ -32,7 +32,7 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
   if (!('subtle' in crypto)) {
     throw new RlnError(
       'ERR_RLN_UNSUPPORTED',
-      'proofs need WebCrypto: serve the page by HTTPS or from localhost'
+      'proofs require WebCrypto; serve the page over HTTPS or from localhost'
     )
   }
   const {

@@ -57,7 +57,7 @@ export class Engine {
       try {
         this.#worker ??= this.#startWorker()
       } catch (cause) {
-        throw new RlnError('ERR_RLN_WORKER', `the worker did not start: ${messageOf(cause)}`, {
+        throw new RlnError('ERR_RLN_WORKER', `the worker failed to start: ${messageOf(cause)}`, {
           cause
         })
       }

@@ -31,7 +31,7 @@ export async function assertHash(file: KnownFile, bytes: Uint8Array<ArrayBuffer>
   if (found !== file.sha256) {
     throw new RlnError(
       'ERR_RLN_FILES',
-      `${file.name} has the SHA-256 hash ${found} instead of ${file.sha256}`
+      `${file.name} has the wrong SHA-256 hash (expected ${file.sha256}, got ${found})`
     )
   }
 }
@@ -42,7 +42,7 @@ const DOWNLOAD_SILENCE_MS = 60_000
 export async function* download(url: URL): AsyncGenerator<Uint8Array> {
   const ending = new AbortController()
   const watch = (): ReturnType<typeof setTimeout> =>
-    setTimeout(() => ending.abort(new Error('the server stopped sending')), DOWNLOAD_SILENCE_MS)
+    setTimeout(() => ending.abort(new Error('the download stalled')), DOWNLOAD_SILENCE_MS)
   let timer = watch()
   try {
     const response = await fetch(url, { signal: ending.signal })

@@ -41,11 +41,11 @@ export async function openKeystore(
       ? error
       : new RlnError(
           'ERR_RLN_KEYSTORE',
-          'this is no keystore, or a damaged one: pass the unchanged content of the JSON file that logos-delivery wrote'
+          'the keystore is invalid or corrupt; pass the unmodified contents of the JSON file that logos-delivery wrote'
         )
   })
   if (opened.length === 0) {
-    throw new RlnError('ERR_RLN_PASSWORD', 'the password does not open the keystore')
+    throw new RlnError('ERR_RLN_PASSWORD', 'the keystore password is incorrect')
   }
   const [credential, another] = opened.filter(
     (found) => treeIndex === undefined || found.treeIndex === treeIndex
@@ -54,7 +54,7 @@ export async function openKeystore(
     const indexes = opened.map((found) => found.treeIndex).join(', ')
     throw new RlnError(
       'ERR_RLN_KEYSTORE',
-      `treeIndex must choose one membership of the keystore, which has: ${indexes}`
+      `treeIndex must select exactly one of the keystore's memberships (available: ${indexes})`
     )
   }
   return credential
@@ -79,12 +79,12 @@ async function decryptAll(keystore: string | object, password: string): Promise<
   }
   const entries = Object.values(credentials)
   if (entries.length === 0) {
-    throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore holds no membership')
+    throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore contains no memberships')
   }
   const opened: Credential[] = []
   for (const { crypto: encrypted } of entries) {
     if (encrypted.mac.length !== 64 || !encrypted.ciphertext || !encrypted.kdfparams.salt) {
-      throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore is damaged: a value is missing')
+      throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore is corrupt: a required field is missing')
     }
     // A password from a file ends with a line break, and accents have two encodings.
     for (const spelling of new Set([password, password.trim(), password.trim().normalize()])) {
@@ -115,7 +115,10 @@ async function deriveKey(
     )
   }
   if ((kdf === 'scrypt' ? n * r * p : c) > MAX_WORK) {
-    throw new RlnError('ERR_RLN_KEYSTORE', `the keystore asks for more than ${MAX_WORK} rounds`)
+    throw new RlnError(
+      'ERR_RLN_KEYSTORE',
+      `the keystore's key derivation exceeds the limit of ${MAX_WORK} rounds`
+    )
   }
   if (kdf === 'scrypt') {
     return scryptAsync(password, salt, { N: n, r, p, dkLen: 32 })
@@ -150,7 +153,10 @@ async function decrypt(
   const { chainId, address } = membershipContract
   const secret = fromLittleEndian(Uint8Array.from(identityCredential.idSecretHash))
   if (secret === 0n || secret >= ORDER || !/^0x[\da-f]{40}$/i.test(address)) {
-    throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore has no valid secret or contract address')
+    throw new RlnError(
+      'ERR_RLN_KEYSTORE',
+      'the keystore contains an invalid secret or contract address'
+    )
   }
   return { secret, chainId: BigInt(chainId), address, treeIndex }
 }

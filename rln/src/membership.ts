@@ -122,7 +122,7 @@ export class MembershipCache {
     if (root === undefined || !(await this.#source.getRoots(signal)).includes(root)) {
       throw new RlnError(
         'ERR_RLN_RPC',
-        'the source of memberships gave a path that leads to none of its roots: try again'
+        'the membership source returned a Merkle path that does not match any of its roots; try again'
       )
     }
     return { limit, index, path, expiresAtMs, root }
@@ -139,7 +139,7 @@ export class MembershipCache {
       const time = new Date(membership.expiresAtMs ?? 0).toISOString()
       // eslint-disable-next-line no-console -- the proof succeeds, so no error can say this
       console.warn(
-        `waku-light-rln: the membership expired at ${time}. It works until somebody erases it: register a new one`
+        `waku-light-rln: the membership expired at ${time}. It will stop working as soon as someone erases it, so register a new one`
       )
     }
   }
@@ -151,7 +151,7 @@ async function withTimeout<T>(
   ask: (signal: AbortSignal) => Promise<T>
 ): Promise<T> {
   const deadline = new AbortController()
-  const problem = `the source of memberships did not answer within ${ms} ms`
+  const problem = `the membership source did not respond within ${ms} ms`
   const timer = setTimeout(() => deadline.abort(new RlnError('ERR_RLN_RPC', problem)), ms)
   const signal = AbortSignal.any([caller, deadline.signal])
   try {

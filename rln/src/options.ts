@@ -81,25 +81,25 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
 
 const REQUIRED = ['keystore', 'password', 'files']
 const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
-  keystore: [(value) => isText(value) || isObject(value), 'the content of a keystore file'],
+  keystore: [(value) => isText(value) || isObject(value), 'the contents of a keystore file'],
   password: [(value) => typeof value === 'string', 'a string'],
   files: [
     (value) => (isText(value) || value instanceof URL) && !!parseUrl(value, 'file:///'),
     'the URL or path of a folder'
   ],
-  rpcUrl: [isRpcUrl, 'an http: or https: URL without a user name'],
+  rpcUrl: [isRpcUrl, 'an http: or https: URL without credentials'],
   membership: [
     (value) => isObject(value) && 'getMembership' in value && 'getRoots' in value,
-    'an object with getMembership and getRoots'
+    'an object with getMembership and getRoots methods'
   ],
-  treeIndex: [isCount, 'an integer from 0'],
+  treeIndex: [isCount, 'a non-negative integer'],
   messageIds: [
     (value) =>
       isObject(value) &&
       isCount(value['first']) &&
       isCount(value['last']) &&
       value['first'] <= value['last'],
-    '{ first, last }, integers with 0 <= first <= last'
+    '{ first, last }, where both are integers and 0 <= first <= last'
   ],
   epochSeconds: [
     (value) => isCount(value) && value > 0 && value <= 86_400,
@@ -121,7 +121,7 @@ export function assertOptions(options: unknown): void {
   for (const name of Object.keys(options)) {
     assertArgument(
       Object.hasOwn(RULES, name),
-      `${name} is not an option; there are ${Object.keys(RULES).join(', ')}`
+      `${name} is not a known option; valid options are ${Object.keys(RULES).join(', ')}`
     )
   }
   for (const [name, [isValid, expected]] of Object.entries(RULES)) {
@@ -133,7 +133,7 @@ export function assertOptions(options: unknown): void {
   }
   assertArgument(
     (options['rpcUrl'] === undefined) !== (options['membership'] === undefined),
-    'pass either rpcUrl or membership'
+    'pass exactly one of rpcUrl and membership'
   )
 }
 

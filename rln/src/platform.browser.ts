@@ -16,7 +16,7 @@ export function startWorker(onAnswer: (answer: WorkerAnswer) => void): ProvingWo
   worker.onerror = ({ message }) =>
     onAnswer({
       code: 'ERR_RLN_WORKER',
-      message: `the worker failed: ${message || 'its script did not load'}`
+      message: `the worker failed: ${message || 'its script could not be loaded'}`
     })
   return worker
 }

@@ -118,7 +118,7 @@ export function assembleProver({
     caller?: AbortSignal,
     first?: () => Promise<void>
   ): Promise<Quota> {
-    assertArgument(Number.isFinite(nowMs) && nowMs > 0, 'nowMs must be Unix milliseconds')
+    assertArgument(Number.isFinite(nowMs) && nowMs > 0, 'nowMs must be a Unix time in milliseconds')
     const startMs = performance.now()
     return enqueue(caller, async (signal) => {
       await first?.()
@@ -152,6 +152,6 @@ function assertMessage(
   assertArgument(typeof contentTopic === 'string', 'message.contentTopic must be a string')
   assertArgument(
     typeof timestamp === 'bigint' && timestamp > 0n && timestamp < 2n ** 63n,
-    'message.timestamp must be Unix nanoseconds, as a bigint'
+    'message.timestamp must be a Unix time in nanoseconds, as a bigint'
   )
 }

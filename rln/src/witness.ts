@@ -71,7 +71,7 @@ function parseStep(record: Uint8Array): Step {
   }
   const operation = OPERATIONS[first]
   if (kind !== 4 || operation === undefined) {
-    throw new Error(`the graph has an unknown operation ${kind}/${first}`)
+    throw new Error(`the circuit graph contains an unknown operation ${kind}/${first}`)
   }
   return (values) => operation(values[left] ?? 0n, values[right] ?? 0n)
 }

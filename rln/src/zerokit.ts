@@ -43,10 +43,10 @@ async function load(
     try {
       for await (const chunk of read(url)) {
         if (length === 0 && /^\s*</.test(new TextDecoder().decode(chunk.subarray(0, 64)))) {
-          throw new Error('it is a web page, which many servers send for a missing file')
+          throw new Error('received an HTML page, which usually means that the file is missing')
         }
         if (length + chunk.length > file.bytes) {
-          throw new Error(`it has more than ${file.bytes} bytes`)
+          throw new Error(`the file is larger than the expected ${file.bytes} bytes`)
         }
         bytes.set(chunk, length)
         length += chunk.length
@@ -57,7 +57,7 @@ async function load(
     } catch (error) {
       throw new RlnError(
         'ERR_RLN_FILES',
-        `cannot load ${url.href}: ${messageOf(error)}. The command waku-light-rln writes the files.`
+        `cannot load ${url.href}: ${messageOf(error)}; run the waku-light-rln command to generate the files`
       )
     }
     return bytes

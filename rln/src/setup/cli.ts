@@ -9,9 +9,9 @@ import { toZkey } from './zkey.ts'
 const USAGE = `Usage: waku-light-rln FOLDER [--crate FILE]
 
 Writes the files that createProver needs into FOLDER, such as public/rln.
-The key and the circuit come from the crate rln ${CRATE_VERSION}, through cargo.
+The key and the circuit come from the rln ${CRATE_VERSION} crate, which is downloaded with cargo.
 
-  --crate FILE  take them from rln-${CRATE_VERSION}.crate or its unpacked folder, without cargo
+  --crate FILE  read them from rln-${CRATE_VERSION}.crate or its unpacked folder instead of using cargo
 
 Check the licence of these files before you serve them: see waku-light-rln/README.md#install`
 

@@ -39,7 +39,7 @@ export async function fetchCrate(): Promise<string> {
     return dirname(packages.find(({ name }) => name === 'rln')?.manifest_path ?? manifest)
   } catch (cause) {
     throw new Error(
-      `cargo did not fetch the crate: ${messageOf(cause)}\nInstall Rust, or download rln-${CRATE_VERSION}.crate from crates.io and pass it with --crate.`,
+      `could not fetch the crate with cargo: ${messageOf(cause)}\nInstall Rust, or download rln-${CRATE_VERSION}.crate from crates.io and pass it with --crate.`,
       { cause }
     )
   } finally {
@@ -60,7 +60,7 @@ export async function readResource(
     await assertHash(file, bytes)
     return bytes
   } catch (cause) {
-    throw new Error(`${crate} is not the crate rln ${CRATE_VERSION}: ${messageOf(cause)}`, {
+    throw new Error(`${crate} is not a valid rln ${CRATE_VERSION} crate: ${messageOf(cause)}`, {
       cause
     })
   }
@@ -70,7 +70,7 @@ function unpack(archive: Uint8Array, path: string): Uint8Array<ArrayBuffer> {
   const entries = parseTar(new Uint8Array(gunzipSync(archive, { maxOutputLength: MAX_BYTES })))
   const data = entries.find(({ name }) => name.endsWith(path))?.data
   if (data === undefined) {
-    throw new Error(`it has no ${path}`)
+    throw new Error(`${path} is missing from the archive`)
   }
   return new Uint8Array(data)
 }

@@ -85,11 +85,13 @@ export async function createIndexedDbArchive(
   assertText('name', name)
   assertTimeoutMs(timeoutMs)
   for (const key of Object.keys(unknown)) {
-    warnOnce(`createIndexedDbArchive ignores ${key}; its options are timeoutMs, signal and onLost`)
+    warnOnce(
+      `createIndexedDbArchive ignores the unknown option ${key}; valid options are timeoutMs, signal and onLost`
+    )
   }
   if (unwrap(name) !== name) {
     warnOnce(
-      'the name of an archive has stray white space or quotes; without them it is another database'
+      'the archive name contains stray whitespace or quotes, so it opens a different database from the same name without them'
     )
   }
   const { archive, runner } = await openArchiveStore(name, {

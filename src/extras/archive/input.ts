@@ -133,10 +133,12 @@ export function toPruneLimits({ before, maxCount = Infinity, ...unknown }: Prune
   maxCount: number
 } {
   if (before === undefined && maxCount === Infinity) {
-    throw new InvalidArgumentError('limits', 'must have `before` or `maxCount`')
+    throw new InvalidArgumentError('limits', 'must specify before or maxCount')
   }
   for (const key of Object.keys(unknown)) {
-    warnOnce(`prune ignores ${key}; it takes before and maxCount, for all topics`)
+    warnOnce(
+      `prune ignores the unknown option ${key}; it only accepts before and maxCount, which apply to all topics`
+    )
   }
   if (maxCount !== Infinity) {
     assertInteger('limits.maxCount', maxCount, 0)
@@ -204,7 +206,7 @@ function copyPosition(after: ArchivePosition): ArchivePosition {
 
 function copyHash(hash: Uint8Array, parameter: string): Uint8Array<ArrayBuffer> {
   if (!(isBytes(hash) && hash.length === MESSAGE_HASH_BYTES)) {
-    throw new InvalidArgumentError(parameter, `must have ${MESSAGE_HASH_BYTES} bytes`)
+    throw new InvalidArgumentError(parameter, `must be a Uint8Array of ${MESSAGE_HASH_BYTES} bytes`)
   }
   return new Uint8Array(hash)
 }

@@ -373,7 +373,7 @@ export function toSendOptions(given: SendOptions | undefined): SendOptions {
   if (options.key !== undefined) {
     assertText('key', options.key)
     if (options.ephemeral) {
-      throw new InvalidArgumentError('key', 'needs a message that is not ephemeral')
+      throw new InvalidArgumentError('key', 'cannot be used with an ephemeral message')
     }
   }
   return options
@@ -426,15 +426,15 @@ export function toName(storage: ChannelOptions<unknown>['storage']): string {
     return (storage as ChannelStorage).name
   }
   if (typeof storage !== 'string' || storage === '') {
-    throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node')
+    throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node.js')
   }
   if (storage !== unwrap(storage).normalize()) {
     warnOnce(
-      `storage ${JSON.stringify(storage)} has spaces, quotes or hidden characters, and so is another storage than without them`
+      `the storage name ${JSON.stringify(storage)} contains stray whitespace, quotes or invisible characters, so it opens a different storage from the same name without them`
     )
   } else if (/\b(undefined|null|object Object)\b/.test(storage)) {
     warnOnce(
-      `storage "${storage}" seems to be made from a missing value; accounts with the same storage share their messages`
+      `the storage name "${storage}" looks as if it was built from a missing value; accounts that use the same name share their messages`
     )
   }
   return storage

@@ -28,7 +28,7 @@ export function createBinding(parameters: Uint8Array): Uint8Array {
 export function assertBinding({ padding, isCanonical }: Envelope, parameters: Uint8Array): void {
   const binding = skipStamp(padding).subarray(0, BINDING_BYTES)
   if (isBinding(binding) && !(isCanonical && isSame(binding, createBinding(parameters)))) {
-    throw new DecryptionError('somebody has encrypted the message again')
+    throw new DecryptionError('the message was re-encrypted by someone other than its author')
   }
 }
 

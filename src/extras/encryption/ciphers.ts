@@ -59,7 +59,7 @@ export async function decryptSymmetric(
   key: Uint8Array
 ): Promise<Deciphered> {
   if (bytes.length < TAG_BYTES + NONCE_BYTES) {
-    throw new RangeError('too short')
+    throw new RangeError('the ciphertext is too short')
   }
   const iv = bytes.subarray(-NONCE_BYTES)
   const parameters = concatBytes(key, iv)
@@ -100,7 +100,7 @@ export async function decryptAsymmetric(
   if (known === undefined) {
     const mac = await importKey(macKey, 'HMAC', 'verify')
     if (!(await crypto.subtle.verify('HMAC', mac, bytes.subarray(-MAC_BYTES), body))) {
-      throw new RangeError('wrong authentication code')
+      throw new RangeError('the message authentication code is invalid')
     }
   }
   const counter = body.subarray(0, IV_BYTES)

@@ -114,7 +114,7 @@ export function encrypted<T, Input = T>(
     async encode(data, context) {
       if (writingKeys === undefined) {
         throw new UnsupportedError(
-          'an inbox only receives; to answer, open a channel with { privateKey, publicKey: message.signer }'
+          'an inbox can only receive messages; to reply, open a channel with { privateKey, publicKey: message.signer }'
         )
       }
       const atCall = typeof context === 'object' ? { ...context } : context
@@ -128,7 +128,7 @@ export function encrypted<T, Input = T>(
       const memo = slot && memos.of(slot)
       const { payload, signer, padding } = await openEnvelope(message, readingKeys, memo)
       if (authors?.some((author) => isSame(author, signer)) === false) {
-        throw new DecryptionError('the message has the wrong signer')
+        throw new DecryptionError('the message is not signed by an expected author')
       }
       const writtenAt = readStamp(padding, atCall.contentTopic)
       const { data } = await callDecode(codec, { ...atCall, payload, version: 0 }, true)

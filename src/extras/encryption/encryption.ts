@@ -201,18 +201,21 @@ function assertKeys(options: object, either: Assertions, optional: Assertions): 
   assertWebCrypto()
   assertObject('options', options)
   if (isBytes(options)) {
-    throw new InvalidArgumentError('options', 'must name the key, as in { key }')
+    throw new InvalidArgumentError(
+      'options',
+      'must be an object such as { key }, not the key itself'
+    )
   }
   const names = Object.keys(either)
   const assertions = { ...either, ...optional }
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(assertions, name))
   if (unknown !== undefined) {
     const known = Object.keys(assertions).join(', ')
-    throw new InvalidArgumentError(unknown, `is not a known option; these are: ${known}`)
+    throw new InvalidArgumentError(unknown, `is not a known option; valid options are ${known}`)
   }
   const given = Object.entries(definedOnly(options)) as [string, Uint8Array][]
   if (given.filter(([name]) => name in either).length !== 1) {
-    throw new InvalidArgumentError('options', `must have either ${names.join(' or ')}`)
+    throw new InvalidArgumentError('options', `must include exactly one of ${names.join(' and ')}`)
   }
   for (const [name, key] of given) {
     assertions[name]?.(name, key)

@@ -47,7 +47,10 @@ async function updateKey(
   try {
     return await database.use(async (opened) => {
       if (!opened.objectStoreNames.contains('keys')) {
-        throw new InvalidArgumentError('name', 'belongs to another database; choose a new name')
+        throw new InvalidArgumentError(
+          'name',
+          'is already used by another database; choose a different name'
+        )
       }
       return await change(opened, ['keys'], async (keys) => {
         const stored = await resultOf<PrivateKey | undefined>(keys.get('private'))

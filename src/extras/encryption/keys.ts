@@ -70,7 +70,7 @@ export async function deriveKey(
   warnAboutTopic(contentTopic)
   if (unwrap(passphrase) !== passphrase) {
     warnOnce(
-      'a passphrase has white space or quotes around it, or invisible characters; without them it gives another key'
+      'the passphrase contains stray whitespace, quotes or invisible characters, which change the derived key'
     )
   }
   const secret = encodeText(passphrase.normalize('NFKC')) // Keyboards may encode the same text differently.
@@ -117,11 +117,11 @@ export function parseKey(text: string): Uint8Array<ArrayBuffer> {
   if (!/^(.{43}|.{87}|A[^A-Za-f].{42})$/.test(digits)) {
     throw new InvalidArgumentError(
       'text',
-      `has ${(hex ?? digits).length} characters, but a key has 43 (64 in hex) and a public key 87 (130); copy it again`
+      `has ${(hex ?? digits).length} characters, but a key has 43 (64 in hex) and a public key has 87 (130 in hex); check that you copied it correctly`
     )
   }
   if (hex !== undefined) {
-    warnOnce('parseKey read a key as base64 that looks like hex and may be cut off')
+    warnOnce('parseKey decoded the key as base64, but it looks like a truncated hex key')
   }
   const binary = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
   return Uint8Array.from(binary, (character) => character.charCodeAt(0))
@@ -134,7 +134,9 @@ export function parseKey(text: string): Uint8Array<ArrayBuffer> {
  */
 export function assertWebCrypto(): void {
   if (crypto.subtle === undefined) {
-    throw new UnsupportedError('browsers encrypt only in pages from https or localhost')
+    throw new UnsupportedError(
+      'encryption requires WebCrypto; serve the page over HTTPS or from localhost'
+    )
   }
 }
 

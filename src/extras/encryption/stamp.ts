@@ -28,7 +28,7 @@ export function readStamp(padding: Uint8Array, contentTopic: string): bigint | u
     return undefined
   }
   if (!isSame(padding.subarray(TOPIC_START, STAMP_BYTES), hashTopic(contentTopic))) {
-    throw new DecryptionError('the message was written for another topic')
+    throw new DecryptionError('the message was encrypted for a different content topic')
   }
   return new DataView(padding.buffer, padding.byteOffset).getBigInt64(TIME_START)
 }

@@ -74,7 +74,7 @@ export function decodeParts(bytes: Uint8Array, depth: number, fileBytes: number)
     parts.some(({ sizeBytes }) => sizeBytes < MIN_PART_BYTES) ||
     !canBelong(parts, depth, fileBytes)
   ) {
-    throw new DecryptionError('the file was uploaded with a wrong list of parts')
+    throw new DecryptionError('the file was uploaded with an invalid list of parts')
   }
   return parts
 }

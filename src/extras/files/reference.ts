@@ -104,7 +104,7 @@ export function parseReference(text: string): Reference {
   const root = decodePart(body, KEY_BYTES)
   assertFileSize(size)
   if (!canBelong([root], depth, size)) {
-    throw new InvalidArgumentError('reference', 'names parts that do not fit the size of the file')
+    throw new InvalidArgumentError('reference', 'lists parts that do not match the file size')
   }
   const key = body.slice(0, KEY_BYTES)
   return { key, root, size, depth, prefix, pubsubTopic: pubsubTopic || undefined, name, type }
@@ -130,10 +130,12 @@ function decodeBody(text: string): Uint8Array {
   const start = typeof text === 'string' ? unwrap(text.slice(0, MAX_CHARACTERS)) : ''
   const [, version, base64 = ''] = /^wlf([1-9]\d{0,8})\.(.*)/s.exec(start) ?? []
   if (version === undefined) {
-    throw new InvalidArgumentError('reference', 'must be a string that uploadFile has returned')
+    throw new InvalidArgumentError('reference', 'must be a string returned by uploadFile')
   }
   if (version !== '1') {
-    throw new UnsupportedError(`the reference has format ${version}; update waku-light to read it`)
+    throw new UnsupportedError(
+      `the file reference uses format version ${version}; update waku-light to read it`
+    )
   }
   const isBase64 =
     text.length <= MAX_CHARACTERS && /^[\w-]*$/.test(base64) && base64.length % 4 !== 1
@@ -141,7 +143,7 @@ function decodeBody(text: string): Uint8Array {
   const bytes = Uint8Array.from(binary, (character) => character.charCodeAt(0))
   const body = bytes.subarray(0, -CHECK_BYTES)
   if (!isSame(toCheck(body), bytes.subarray(-CHECK_BYTES))) {
-    throw new InvalidArgumentError('reference', 'was cut off or altered')
+    throw new InvalidArgumentError('reference', 'was truncated or altered')
   }
   return body
 }

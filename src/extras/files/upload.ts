@@ -125,6 +125,9 @@ export async function uploadFile(
 function assertShort(parameter: string, topic: string): void {
   assertText(parameter, topic)
   if (encodeText(topic).length > MAX_TEXT_BYTES) {
-    throw new InvalidArgumentError(parameter, `needs over ${MAX_TEXT_BYTES} bytes in the reference`)
+    throw new InvalidArgumentError(
+      parameter,
+      `is too long for a file reference (limit: ${MAX_TEXT_BYTES} bytes)`
+    )
   }
 }

@@ -86,7 +86,7 @@ export class Uploader {
     const overhead = empty + FIELD_BYTES + CIPHER_BYTES + (init.proof ? PROOF_BYTES : 0)
     this.#partBytes = Math.floor(Math.min(maxMessageBytes, MAX_PART_BYTES)) - overhead
     if (this.#partBytes < 2 * MIN_PART_BYTES) {
-      const message = `files need a maxMessageBytes of at least ${2 * MIN_PART_BYTES + overhead}`
+      const message = `maxMessageBytes must be at least ${2 * MIN_PART_BYTES + overhead} to upload files`
       throw new LimitExceededError(message, maxMessageBytes)
     }
   }
@@ -124,7 +124,7 @@ export class Uploader {
           this.#refusal ??
           new NotStoredError(
             [...missing].map(({ messageHash }) => toHex(messageHash)),
-            'nodes accept parts of the file, but no store has them. Is the clock of this device more than 20 s off?'
+            "parts of the file were accepted, but no store node has them; check that this device's clock is accurate to within 20 s"
           )
         )
       }
@@ -273,7 +273,7 @@ async function read(blob: Blob): Promise<Uint8Array<ArrayBuffer>> {
   try {
     return new Uint8Array(await blob.arrayBuffer())
   } catch (cause) {
-    const problem = 'cannot be read; choose it again if it was changed or deleted'
+    const problem = 'cannot be read; select it again if it was changed or deleted'
     throw Object.assign(new InvalidArgumentError('file', problem), { cause })
   }
 }

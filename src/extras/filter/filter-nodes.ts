@@ -213,7 +213,7 @@ export class FilterNodes implements PushReceiver, Work {
     const node = this.#nodes.find(({ missed }) => missed.size === MAX_MISSED_MESSAGES)
     if (node !== undefined && now - this.#replacedAtMs >= REPLACE_INTERVAL_MS) {
       this.#replacedAtMs = now
-      node.fail(new ConnectionError(`the node did not push ${MAX_MISSED_MESSAGES} messages`))
+      node.fail(new ConnectionError(`the node failed to push ${MAX_MISSED_MESSAGES} messages`))
     }
   }
 
@@ -345,7 +345,7 @@ export class FilterNodes implements PushReceiver, Work {
       if (node === undefined || topic === undefined) {
         throw new ProtocolViolationError(
           'foreign',
-          `the node pushed ${message.contentTopic} without a subscription`,
+          `the node pushed a message on ${message.contentTopic} without a subscription`,
           peerId
         )
       }

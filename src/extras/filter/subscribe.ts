@@ -55,7 +55,9 @@ export function createSubscribe(
       await deadline.run(async () => {
         const { signal } = deadline.follow(nodes)
         if (pushHost !== undefined && !(await pushHost.open()) && filterHost === undefined) {
-          throw new UnsupportedError(`this libp2p has another handler for ${FILTER_PUSH_PROTOCOL}`)
+          throw new UnsupportedError(
+            `this libp2p node already has a handler for ${FILTER_PUSH_PROTOCOL}`
+          )
         }
         const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
         if (servicePeers.candidates().length === 0) {

@@ -53,7 +53,10 @@ export async function saveKeyFile(file: string | URL, privateKey: Uint8Array): P
   const copy = new Uint8Array(privateKey)
   const saved = await readOrCreate(path, () => copy)
   if (!isSame(saved.privateKey, copy)) {
-    throw new StorageError('failed', `${path} has another key; move it away to replace that key`)
+    throw new StorageError(
+      'failed',
+      `${path} already contains a different key; to replace it, move the file elsewhere first`
+    )
   }
   return saved
 }
@@ -65,14 +68,14 @@ async function readOrCreate(path: string, createKey: () => Uint8Array): Promise<
     content = await readPrivateFile(path) // Another process may have been first.
   }
   if (content === undefined) {
-    throw new StorageError('failed', `${path} is a link to a file that does not exist`)
+    throw new StorageError('failed', `${path} is a symbolic link to a file that does not exist`)
   }
   try {
     return toKeyPair(parseKeyText(decodeText(content)))
   } catch (cause) {
     throw new StorageError(
       'failed',
-      `${path} holds no private key; restore it from a backup, or delete it to get a new identity`,
+      `${path} does not contain a valid private key; restore it from a backup, or delete it to get a new identity`,
       { cause }
     )
   }

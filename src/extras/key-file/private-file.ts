@@ -49,7 +49,7 @@ export async function createPrivateFile(path: string, text: string): Promise<voi
     await link(draft, path) // Unlike `rename`, this replaces nothing.
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') {
-      const advice = codeOf(error) === 'ENOENT' ? ', because its folder does not exist' : ''
+      const advice = codeOf(error) === 'ENOENT' ? ' because its folder does not exist' : ''
       throw toStorageError(error, `cannot create ${path}${advice}`)
     }
   } finally {

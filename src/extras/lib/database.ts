@@ -260,15 +260,19 @@ async function waitFor<T>(
 ): Promise<T> {
   assertPlatform()
   if (globalThis.indexedDB === undefined) {
-    throw new StorageError('unavailable', 'IndexedDB is not available here')
+    throw new StorageError('unavailable', 'IndexedDB is not available in this environment')
   }
   const { promise: expired, reject } = Promise.withResolvers<never>()
   // There is no `blocked` event if the other tab is frozen, or if an earlier request still waits.
   const expire = (): void =>
     reject(
-      new StorageError('blocked', 'another tab holds the database; close or reload that tab', {
-        cause: new TimeoutError('open', timeoutMs)
-      })
+      new StorageError(
+        'blocked',
+        'another tab is blocking the database; close or reload that tab',
+        {
+          cause: new TimeoutError('open', timeoutMs)
+        }
+      )
     )
   const cancel = after(timeoutMs, expire)
   try {
@@ -276,7 +280,7 @@ async function waitFor<T>(
   } catch (error) {
     // private windows and sandboxed iframes
     throw error instanceof Error && ['SecurityError', 'InvalidStateError'].includes(error.name)
-      ? new StorageError('unavailable', 'IndexedDB is not allowed here', { cause: error })
+      ? new StorageError('unavailable', 'access to IndexedDB was denied', { cause: error })
       : error
   } finally {
     cancel()

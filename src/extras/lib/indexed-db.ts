@@ -72,6 +72,6 @@ export function toStorageError(error: unknown): WakuLightError {
       ? ['newer-schema', 'the database was written by a newer version of this package']
       : name === 'AbortError' || name === 'InvalidStateError'
         ? ['lost', 'the database was closed during the call']
-        : ['failed', `the database failed: ${message}`]
+        : ['failed', `database error: ${message}`]
   return new StorageError(reason, problem, { cause: error })
 }

@@ -116,7 +116,7 @@ async function* findNodes(
     }
   }
   if (names.size === MAX_ENTRIES) {
-    throw new LimitExceededError('the list of nodes is too long to read all of it', MAX_ENTRIES)
+    throw new LimitExceededError('the node list is too long to read in full', MAX_ENTRIES)
   }
 }
 
@@ -130,7 +130,7 @@ async function lookUp(
   const attempts = resolvers.map((resolve) => async (inner: AbortSignal) => {
     const text = (await resolve(name, inner)).find((each) => isGenuine(entry, each))
     if (text === undefined) {
-      throw new InvalidMessageError('the entry is missing or forged')
+      throw new InvalidMessageError('the DNS entry is missing or forged')
     }
     return text
   })

@@ -78,7 +78,7 @@ function decodeAnswer(bytes: Uint8Array): readonly string[] {
   try {
     const responseCode = view.getUint8(3) & 0xf
     if (responseCode !== 0) {
-      throw new InvalidMessageError(`the DNS response has code ${responseCode}`)
+      throw new InvalidMessageError(`the DNS query failed with response code ${responseCode}`)
     }
     let position = 12
     for (let questions = view.getUint16(4); questions > 0; questions--) {

@@ -95,7 +95,7 @@ function readVerifiedEntries(text: string): Map<string, Uint8Array> {
       content
     )
   if (!isSigned) {
-    throw new InvalidMessageError('the signature of the node record is wrong')
+    throw new InvalidMessageError('the node record has an invalid signature')
   }
   return entries
 }

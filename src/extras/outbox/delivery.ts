@@ -44,11 +44,11 @@ const CONFIRM_PAUSE_MS = 1_000
 const BUSY = 429
 const ABSENT: EntryChange = {
   reason: 'absent',
-  detail: 'no store node has the message; check that the clock of this device is less than 20 s off'
+  detail: "no store node has the message; check that this device's clock is accurate to within 20 s"
 }
 const DELETION_FAILED: EntryChange = {
   reason: 'not-sent',
-  detail: 'the message is held back, because its deletion has failed; retry or cancel the deletion'
+  detail: 'the message is on hold because its deletion failed; retry or cancel the deletion'
 }
 
 /** The entries of the content topic that wait behind a delivery. */

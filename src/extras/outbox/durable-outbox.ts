@@ -145,7 +145,7 @@ export class DurableOutbox {
   async retry(id: string): Promise<void> {
     const entry = this.#entries.get(id)
     if (entry === undefined) {
-      throw new InvalidArgumentError('id', 'matches no entry')
+      throw new InvalidArgumentError('id', 'does not match any outbox entry')
     }
     if (!isFinished(entry)) {
       this.#onNotified([RETRY, id])

@@ -88,13 +88,16 @@ export function toEntry(
   warnAboutSwitch('restamp', restamp)
   const ephemeral = message.ephemeral === true
   if (ephemeral && options.confirm === 'stored') {
-    throw new InvalidArgumentError('confirm', 'needs a message that is not ephemeral')
+    throw new InvalidArgumentError('confirm', "cannot be 'stored' for an ephemeral message")
   }
   let key: OutboxKey | undefined
   if (options.key !== undefined) {
     assertText('key', options.key)
     if (!components.storage.keepsKeys) {
-      throw new InvalidArgumentError('key', 'needs a storage with keepsKeys')
+      throw new InvalidArgumentError(
+        'key',
+        'requires a storage that supports keys (keepsKeys: true)'
+      )
     }
     const scoped = JSON.stringify([pubsubTopic, message.contentTopic, options.key])
     key = {
@@ -126,7 +129,10 @@ function copyMessage(given: OutboxMessage): WakuMessage {
   assertObject('message', given)
   const { contentTopic, payload, meta, version, ephemeral } = given
   if ((given as { timestamp?: unknown }).timestamp !== undefined) {
-    throw new InvalidArgumentError('message.timestamp', 'must be omitted')
+    throw new InvalidArgumentError(
+      'message.timestamp',
+      'must be omitted because the outbox sets it'
+    )
   }
   return definedOnly({
     contentTopic,

@@ -231,7 +231,7 @@ export function toSettings(
         entries.some(({ state, reason }) => state !== 'published' || reason !== 'unconfirmed')
       ) {
         warnOnce(
-          'the outbox forgets undelivered entries, because they exceed maxFinished or maxBytes'
+          'the outbox is dropping undelivered entries because they exceed maxFinished or maxBytes'
         )
       }
     },
@@ -287,7 +287,9 @@ export function assertConfirmation(
     throw new InvalidArgumentError('confirm', "must be 'published' or 'stored'")
   }
   if ((confirm === 'stored' || restamp) && store === undefined) {
-    throw new InvalidArgumentError(confirm === 'stored' ? 'confirm' : 'restamp', 'needs a store')
+    throw confirm === 'stored'
+      ? new InvalidArgumentError('confirm', "cannot be 'stored' without a store client")
+      : new InvalidArgumentError('restamp', 'requires a store client')
   }
 }
 

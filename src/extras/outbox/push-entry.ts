@@ -18,7 +18,8 @@ export const MAX_RESEND_AGE_MS = MAX_ARRIVAL_MS - 5_000
 const PROVER_TIMEOUT_MS = 600_000
 const MIN_PUSH_TIMEOUT_MS = 1_000
 const MAX_DETAIL_LENGTH = 500
-const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
+const UNRELAYED =
+  'the node has no relay peers, so clients of other nodes may not receive the message'
 
 /** Returns the time in milliseconds by the device's clock, less a skew. */
 function readClock(settings: OutboxSettings, skewMs = 0): number {
@@ -65,7 +66,7 @@ export async function pushEntry(
       await entries.postponed.get(entry.contentTopic)
     }
     if (hasEnded || signal.aborted || isChanged) {
-      throw new StorageError('failed', 'the message must not be sent any more')
+      throw new StorageError('failed', 'this send attempt is no longer valid')
     }
     saving = writeEntry(session, entries.get(entry.id) ?? entry, {
       state: entry.state === 'published' ? 'published' : 'sending',

@@ -17,7 +17,7 @@ const NO_OUTCOME: NodeOutcome = {}
 
 /** More new light nodes in a row than this mean that the component calls `createLightNode` on every render. */
 const MAX_CHANGES = 3
-const LOOP = 'is a new light node on every render; create it once, outside the component'
+const LOOP = 'changes on every render; create it once, outside the component'
 
 /** Unwraps a promise. Keeps the last outcome while a new promise is pending, because an async function returns a new one for each render. */
 export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome {

@@ -142,7 +142,10 @@ export async function compare(
       let undelivered = 0
       for await (const key of store.queryHashes(query, { direction, ...request })) {
         if (undelivered > MAX_UNDELIVERED) {
-          throw new ProtocolViolationError('no-progress', 'the node invents messages')
+          throw new ProtocolViolationError(
+            'no-progress',
+            'the node listed too many messages that it cannot deliver'
+          )
         }
         list([key], false)
         if (hashes.push(key.messageHash) === MAX_LOOKUP_HASHES) {

@@ -201,7 +201,7 @@ export function toSettings(components: ResumeComponents, given: ResumeOptions): 
   assertMethod('components.archive', components?.archive, 'getCoverage')
   const { store, filter, node } = components
   if (store === undefined && filter === undefined) {
-    throw new InvalidArgumentError('components', 'must have a store or a filter')
+    throw new InvalidArgumentError('components', 'must include a store client or a filter client')
   }
   if (store !== undefined) {
     assertMethod('components.store', store, 'queryPages')
@@ -236,7 +236,9 @@ export function toSettings(components: ResumeComponents, given: ResumeOptions): 
     throw new InvalidArgumentError('maxNodes', 'must be at least 1')
   }
   if (store === undefined && (privacy !== undefined || settings.contentTopics.length === 0)) {
-    warnOnce('resume receives nothing: with privacy, or without contentTopics, it needs a store')
+    warnOnce(
+      'resume will not receive any messages; it needs a store client when privacy is set or contentTopics is empty'
+    )
   }
   return settings
 }

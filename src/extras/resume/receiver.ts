@@ -130,7 +130,10 @@ export function createReceiver(
         throw new InvalidArgumentError('onMessage', 'must be a function')
       }
       if ('decode' in Object(decoding)) {
-        throw new InvalidArgumentError('options', 'must name the codec, as in { codec }')
+        throw new InvalidArgumentError(
+          'options',
+          'must be an object such as { codec }, not the codec itself'
+        )
       }
       return (pubsubTopic === undefined ? derived : named)(
         { contentTopic, pubsubTopic },

@@ -180,7 +180,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
   async follow(options: ResumeFollowOptions = {}): Promise<never> {
     const { signal, onProgress } = options
     if ('aborted' in options) {
-      warnOnce('follow ignores this signal: write follow({ signal })')
+      warnOnce('follow() ignores a signal that is passed directly; use follow({ signal })')
     }
     Object.assign(this.#context.settings, upgradeFollowOptions(options, this.#settings))
     const { name, locks } = this.#context.settings

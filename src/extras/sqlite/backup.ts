@@ -50,11 +50,11 @@ function assertTarget(path: string, sourceId: string): void {
   if (SIDE_FILES.some((ending) => path.endsWith(ending))) {
     throw new InvalidArgumentError(
       'target',
-      `must not end in ${SIDE_FILES.join(', ')}, as the files of SQLite do`
+      `must not end in ${SIDE_FILES.join(', ')}, which SQLite uses for its own files`
     )
   }
   if (existsSync(path) && toFileId(path) === sourceId) {
-    throw new InvalidArgumentError('target', 'is the file of this storage; choose another one')
+    throw new InvalidArgumentError('target', "is this storage's own file; choose a different path")
   }
 }
 

@@ -19,7 +19,7 @@ export function toFileError(cause: unknown, path: string): WakuLightError {
     return new StorageFullError({ cause })
   }
   if (isBusy(cause)) {
-    const problem = `${path} is in use by another process; stop that one, or give each its own file`
+    const problem = `${path} is in use by another process; stop that process, or give each process its own file`
     return new StorageError('blocked', problem, { cause })
   }
   const problem = code === 'ENOENT' ? 'its folder does not exist' : message

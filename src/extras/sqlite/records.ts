@@ -24,7 +24,7 @@ export function decode(bytes: Uint8Array): unknown {
   if (version > native && !READABLE_VERSIONS.includes(version)) {
     throw new StorageError(
       'newer-schema',
-      `the SQLite file has a record in version ${version} of V8's format; open it in the runtime that wrote it, or in a newer one`
+      `the SQLite file uses version ${version} of V8's serialisation format, which this runtime cannot read; open it with the runtime that wrote it, or a newer one`
     )
   }
   if (native === 0) {

@@ -39,7 +39,7 @@ export function prepareSchema(database: DatabaseSync, path: string): void {
   } else if (read('PRAGMA application_id') !== APPLICATION_ID) {
     throw new StorageError(
       'failed',
-      `${path} is the database of another program; choose another file`
+      `${path} is a database that belongs to another program; choose another file`
     )
   } else if (read('PRAGMA user_version') > SCHEMA_VERSION) {
     throw new StorageError('newer-schema', `${path} was written by a newer version of this package`)

@@ -166,7 +166,7 @@ export class SqliteFile {
     }
     this.#loss = new StorageError(
       'lost',
-      `another process has opened ${path}, or its log was deleted; stop that process, and open the file again. To copy a file in use, call backup()`
+      `another process has opened ${path}, or its write-ahead log was deleted; stop that process and reopen the file (use backup() to copy a file that is in use)`
     )
     // The running call has to reject with this error first, or its caller would only learn that the channel is closed.
     setImmediate((error) => onLost?.(error), this.#loss)

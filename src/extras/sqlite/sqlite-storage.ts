@@ -87,7 +87,8 @@ export function sqliteStorage(file: string | URL): SqliteStorage {
 function toPath(parameter: 'file' | 'target', file: string | URL): string {
   const text = typeof file === 'string' ? unwrap(file) : (file?.href ?? '')
   if (text === '' || text === ':memory:') {
-    const advice = parameter === 'file' ? '; to keep messages in memory, leave out `storage`' : ''
+    const advice =
+      parameter === 'file' ? '; to keep messages in memory, omit the storage option' : ''
     throw new InvalidArgumentError(parameter, `must be a path, such as 'bot.db'${advice}`)
   }
   if (text.startsWith('file:///')) {

@@ -339,9 +339,9 @@ class Reader {
 }
 
 function refuse(type: string): never {
-  throw new TypeError(`a value of the type ${type} cannot be stored in this runtime`)
+  throw new TypeError(`a value of type ${type} cannot be stored in this runtime`)
 }
 
 function fail(): never {
-  throw new RangeError('a record is damaged, or has a type that this runtime cannot read')
+  throw new RangeError('a record is corrupt or has a type that this runtime cannot read')
 }

@@ -95,8 +95,12 @@ export async function reconcile(
   }
   scopes.delete(peerId)
   const hint =
-    settings.contentTopics.length > 0 ? ', maybe because it cannot select content topics' : ''
-  throw new ProtocolViolationError('no-answer', `the peer did not answer the sync${hint}`, peerId)
+    settings.contentTopics.length > 0 ? '; it may not support filtering by content topic' : ''
+  throw new ProtocolViolationError(
+    'no-answer',
+    `the peer did not respond to the sync request${hint}`,
+    peerId
+  )
 }
 
 interface Attempt {

@@ -76,7 +76,7 @@ export class Scheduler {
     }
     const peerIds = await findSyncPeers(node, settings.random)
     if (peerIds.length === 0) {
-      const error = new UnsupportedError('the node does not offer Waku Sync')
+      const error = new UnsupportedError('the node does not support Waku Sync')
       const named = node.servicePeers?.candidates() ?? []
       throw new NoUsablePeerError(named.map(({ peerId }) => ({ peerId, error })))
     }
@@ -202,7 +202,10 @@ export function toWindow(
   const timeStart =
     from === undefined ? timeEnd - fromMilliseconds(rangeMs) : toNanoseconds(from, 'from')
   if (timeStart < 0n || timeEnd - timeStart < 8n) {
-    throw new InvalidArgumentError('from', 'must be before `to`, and not before 1970')
+    throw new InvalidArgumentError(
+      'from',
+      'must be earlier than the "to" time, and not before 1970'
+    )
   }
   return { timeStart, timeEnd }
 }

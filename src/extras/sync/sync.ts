@@ -163,7 +163,9 @@ export async function createSync(
     async syncNow(call = {}) {
       const { peer, onProgress } = call
       for (const name of Object.keys(call).filter((key) => !CALL_OPTIONS.includes(key))) {
-        warnOnce(`syncNow ignores ${name}; its options are ${CALL_OPTIONS.join(', ')}`)
+        warnOnce(
+          `syncNow ignores the unknown option ${name}; valid options are ${CALL_OPTIONS.join(', ')}`
+        )
       }
       const window = toWindow(settings, call)
       const emitToAll: Emit = (event) => {

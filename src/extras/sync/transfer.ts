@@ -99,7 +99,11 @@ export async function receiveMessages(
   const findSessions = (): readonly IncomingMessages[] => {
     const found = sessions.forPeer(peerId)
     if (found.length === 0) {
-      throw new ProtocolViolationError('no-session', 'a transfer without a sync session', peerId)
+      throw new ProtocolViolationError(
+        'no-session',
+        'received a transfer without a sync session',
+        peerId
+      )
     }
     return found
   }

@@ -218,7 +218,7 @@ class OpenChannel<T> implements Channel<T> {
         message.contentTopic === topic.contentTopic &&
         !message.consumer
       ) {
-        lose(new StorageError('lost', 'the topic was forgotten'))
+        lose(new StorageError('lost', 'the topic was deleted by forgetTopic()'))
       }
     })
     ended.addEventListener('abort', onLost)
@@ -247,7 +247,10 @@ class OpenChannel<T> implements Channel<T> {
   async retry(...ids: string[]): Promise<void> {
     this.#closing.signal.throwIfAborted()
     if (typeof ids[1] === 'string') {
-      throw new InvalidArgumentError('id', 'must be a single one; call retry for each message')
+      throw new InvalidArgumentError(
+        'id',
+        'must be a single message id; call retry() once for each message'
+      )
     }
     // An id that is undefined by mistake must not send everything.
     await (ids.length === 0 ? this.#sender.retryAll() : this.#sender.retry(ids[0] as string))

@@ -155,7 +155,7 @@ async function run<T>(
     if (backlog.missed > 0) {
       await save()
       throw new LimitExceededError(
-        `consumer ${name} has missed ${backlog.missed} messages, because too many were waiting, or for too long; call consume again to continue`,
+        `consumer ${name} missed ${backlog.missed} ${backlog.missed === 1 ? 'message' : 'messages'} because its backlog grew too large or too old; call consume() again to continue`,
         MAX_NEEDED_MESSAGES
       )
     }

@@ -69,7 +69,7 @@ export async function flush<T>(
   if (first !== undefined || !isQueued) {
     const error =
       first && isFinished(first) ? undefined : (tabs.state.error ?? tabs.state.topics[key]?.error)
-    const reason = error?.message ?? first?.detail ?? first?.reason ?? 'the time is up'
+    const reason = error?.message ?? first?.detail ?? first?.reason ?? 'timed out'
     throw toNotStoredError(
       missing.map(({ id }) => id),
       first && isFinished(first) ? reason : mentionOffline(reason),

@@ -136,7 +136,7 @@ async function withPatience(task: (signal: AbortSignal) => Promise<void>): Promi
 function createBlockedError(): StorageError {
   return new StorageError(
     'blocked',
-    'the topic is still in use, perhaps in a frozen tab; close that tab, and try again'
+    'the topic is still in use, perhaps in a frozen tab; close that tab and try again'
   )
 }
 

@@ -56,7 +56,7 @@ export class History<T> {
     }
     const limit = Math.max(maxMessages, MAX_NEEDED_MESSAGES)
     return new LimitExceededError(
-      `the oldest messages are missing: the history exceeds ${limit} messages (maxMessages) or ${maxListBytes} bytes (maxListBytes), or the room in the storage (maxBytes)`,
+      `the oldest messages are missing because the history exceeds ${limit} messages (maxMessages), ${maxListBytes} bytes (maxListBytes) or the storage limit (maxBytes)`,
       this.#feed.hasOverflowed || this.#view.list.size >= limit ? limit : maxListBytes
     )
   }

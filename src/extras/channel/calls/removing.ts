@@ -89,7 +89,7 @@ export async function cancelMessage<T>(
     return 'sent'
   }
   if (state === undefined) {
-    throw new InvalidArgumentError('id', 'matches no message')
+    throw new InvalidArgumentError('id', 'does not match any message')
   }
   return 'may-have-left'
 }

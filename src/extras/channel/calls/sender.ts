@@ -157,7 +157,7 @@ export class Sender<T> {
     const forgotten = await readForgotten(stores.archive, key)
     const dropped = forgotten?.isLost ? forgotten : undefined
     const lost = unsent()
-    const detail = 'the channel was closed, and has no storage to send them from later'
+    const detail = 'the channel was closed and has no storage in which to keep unsent messages'
     for (const entry of lost.filter((one) => !isFinished(one))) {
       this.#view.list.setEntry({
         ...entry,

@@ -151,7 +151,7 @@ export class Nodes {
   async #accept(node: LightNode): Promise<void> {
     assertMethod('connect()', node, 'onStateChange')
     if (node.state.status === 'closed') {
-      throw new InvalidArgumentError('connect', 'has returned a closed node; create a new one')
+      throw new InvalidArgumentError('connect', 'returned a closed node; create a new one')
     }
     const lease = this.#lease(node)
     if (this.#init.ended.aborted) {

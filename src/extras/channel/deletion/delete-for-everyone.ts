@@ -89,7 +89,7 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
   if (!('placeholder' in options)) {
     throw new InvalidArgumentError(
       'options.placeholder',
-      'is missing; it is the data of a deleted message'
+      'is required; pass the value that replaces the data of a deleted message'
     )
   }
   const changeOf = (data: T): Change | undefined => {

@@ -117,7 +117,7 @@ export class Connection implements LeaderWork {
     if (this.#clients === undefined) {
       const cause = this.connector.nodes.failure
       throw new ConnectionError(
-        cause ? `connect() has failed: ${cause.message}` : 'the channel is still connecting',
+        cause ? `connect() failed: ${cause.message}` : 'the channel is still connecting',
         { cause }
       )
     }
@@ -204,7 +204,7 @@ export class Connection implements LeaderWork {
     if (error === undefined || cause === undefined || !isDenied(error)) {
       return error
     }
-    const reason = stall ? cause.message : `connect() has failed: ${cause.message}`
+    const reason = stall ? cause.message : `connect() failed: ${cause.message}`
     const copy = unpack(pack(error)) as Error
     return Object.assign(copy, { message: `${error.message}; ${reason}`, cause })
   }
@@ -263,7 +263,7 @@ export class Connection implements LeaderWork {
     const { follower } = this.#following
     if (follower === undefined) {
       const cause = this.connector.nodes.failure
-      throw new ConnectionError(cause?.message ?? 'there is no connection', { cause })
+      throw new ConnectionError(cause?.message ?? 'the channel is not connected', { cause })
     }
     return follower
   }
@@ -323,7 +323,7 @@ export class Connection implements LeaderWork {
       if (judge(result?.error) === 'login') {
         throw result?.error
       }
-      throw new ConnectionError(result?.hint ?? 'no node has accepted the ephemeral message', {
+      throw new ConnectionError(result?.hint ?? 'no node accepted the ephemeral message', {
         cause: result
       })
     }

@@ -138,7 +138,7 @@ function warnOfIgnored(first: SessionInit, next: SessionInit): void {
   for (const name of ['maxMessages', 'maxAgeMs', 'maxBytes', 'proof', 'clock'] as const) {
     if (typeof first[name] !== 'function' && first[name] !== next[name]) {
       warnOnce(
-        `a storage takes ${name} from the channel that is opened first; give all its channels the same`
+        `channels that share a storage use the ${name} of the first one opened; pass the same value to all of them`
       )
     }
   }

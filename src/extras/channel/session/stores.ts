@@ -173,7 +173,7 @@ export class Stores {
       const cleared = this.#cleared
       this.secret = secret
       this.#cleared = new AbortController()
-      cleared.abort(new StorageError('lost', 'the browser has cleared the database'))
+      cleared.abort(new StorageError('lost', 'the browser cleared the database'))
       this.changes.emit()
     }
   }

@@ -4,7 +4,7 @@
  */
 export function answerOldTab(tabs: BroadcastChannel, message: unknown): void {
   if ((message as { readonly type?: string } | undefined)?.type === 'ask') {
-    const error = new Error('another tab runs a newer version of the app; reload this page')
+    const error = new Error('another tab is running a newer version of the app; reload this page')
     tabs.postMessage({ type: 'state', state: { leader: 'newer', topics: new Map(), error } })
   }
 }

@@ -128,7 +128,7 @@ export class OtherTabs {
         this.#all.delete(id)
       }
     }
-    throw new ConnectionError('another tab has stopped answering')
+    throw new ConnectionError('another tab stopped responding')
   }
 
   #receive(message: TabMessage): void {
@@ -164,7 +164,7 @@ export class OtherTabs {
     const { tabs, own } = this.#init
     const isStale = leader !== tabs.leader || wallNow() - sentAtMs > 2 * BUSY_MS // This tab was frozen.
     if (isStale || !tabs.canTakeOver) {
-      throw new ConnectionError('this tab cannot take over')
+      throw new ConnectionError('this tab cannot take over the connection')
     }
     return await own[method](argument as never)
   }

@@ -129,7 +129,7 @@ export class TabGroup<Work extends LeaderWork = LeaderWork> {
       } else if (message.type === 'progress' && message.id === id) {
         waiting.renew()
       } else if (leader !== this.leader && call.name === 'push') {
-        reject(new ConnectionError('the tab with the connection has gone'))
+        reject(new ConnectionError('the tab that held the connection is no longer available'))
       } else if (leader !== this.leader) {
         leader = this.leader
         this.#post({ type: 'call', leader, id, call })

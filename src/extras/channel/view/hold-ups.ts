@@ -21,7 +21,7 @@ export function findHoldUps(line: readonly Sending[]): (string | undefined)[] {
   return line.map(({ entry, message }) => {
     const isBehind = message.reason === undefined && entry?.state === 'queued'
     const own = held.get(message.id) ?? message.reason
-    reason ??= own && `an earlier message is held up: ${own}`
+    reason ??= own && `waiting for an earlier message: ${own}`
     return isBehind ? reason : undefined
   })
 }

@@ -46,7 +46,7 @@ async function download(): Promise<ChannelCalls> {
     return calls
   } catch (cause) {
     throw new ConnectionError(
-      'the script of the channel could not be loaded; if this lasts, reload the page',
+      'the channel script could not be loaded; reload the page if the problem persists',
       { cause }
     )
   }

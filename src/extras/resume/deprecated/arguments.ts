@@ -45,7 +45,7 @@ export function upgradeArguments(
   const { healingMs, overlapMs, walker, pageLimit, now, random, sleep, locks, ...rest } = options
   for (const [name, ms = 0] of Object.entries({ healingMs, overlapMs })) {
     if (!(Number.isFinite(ms) && ms >= 0)) {
-      throw new InvalidArgumentError(name, 'must be a number of milliseconds, at least 0')
+      throw new InvalidArgumentError(name, 'must be a non-negative number of milliseconds')
     }
   }
   assertInteger('pageLimit', pageLimit ?? 1, 1, 1_000)
@@ -124,7 +124,7 @@ function observeStore(
     },
     queryHashes(criteria, options) {
       if (store.queryHashes === undefined) {
-        throw new UnsupportedError('the store client does not list hashes')
+        throw new UnsupportedError('the store client does not support queryHashes')
       }
       return store.queryHashes(criteria, { ...options, onProgress })
     },

@@ -41,7 +41,7 @@ export class DeprecatedCalls implements DeprecatedResumeMethods {
     const to = toNanoseconds(gap.to, 'gap.to')
     const { store, nodes, updater } = this.#context
     if (to <= from) {
-      throw new InvalidArgumentError('gap.to', 'must be after from')
+      throw new InvalidArgumentError('gap.to', 'must be after gap.from')
     }
     if (store === undefined) {
       throw new InvalidArgumentError('components.store', 'is missing')

@@ -183,7 +183,7 @@ export class SyncSession {
     }
     this.#options = { ...SYNC_SESSION_DEFAULTS, ...init.options }
     if (init.window.timeEnd - init.window.timeStart < MIN_FINGERPRINT_SPAN) {
-      throw new InvalidArgumentError('window', `must be ${MIN_FINGERPRINT_SPAN} ns or wider`)
+      throw new InvalidArgumentError('window', `must span at least ${MIN_FINGERPRINT_SPAN} ns`)
     }
   }
 
@@ -263,7 +263,7 @@ export class SyncSession {
   #count(sizeBytes: number): void {
     const { maxPayloads, maxReceivedBytes } = this.#options
     if (this.#hasEnded) {
-      throw new ProtocolViolationError('over', 'a sync payload after the end of the session')
+      throw new ProtocolViolationError('over', 'received a sync payload after the session ended')
     }
     this.#receivedBytes += sizeBytes
     assertLimit(++this.#payloads, maxPayloads, 'payloads')
@@ -275,7 +275,7 @@ export class SyncSession {
     const span = spanOf(ranges)
     this.#bounds ??= span
     if (span.timeStart < this.#bounds.timeStart || span.timeEnd > this.#bounds.timeEnd) {
-      throw new ProtocolViolationError('window', 'a sync range is outside of the window')
+      throw new ProtocolViolationError('window', 'a sync range is outside the time window')
     }
     this.#scope ??= toScope(this.#init.filter, scope.layout) ?? scope
     return this.#scope
