@@ -20,7 +20,7 @@ export const ERROR_CODES = {
   ERR_INVALID_ARGUMENT: {
     cause: 'an argument is missing, of the wrong type, or out of range',
     retryHelps: false,
-    whatToDo: 'correct the call; `parameter` names the argument'
+    whatToDo: 'fix the argument named in `parameter`'
   },
   ERR_MESSAGE_TOO_LARGE: {
     cause: 'the encoded message is larger than the limit',
@@ -29,9 +29,10 @@ export const ERROR_CODES = {
   },
   ERR_INVALID_MESSAGE: {
     cause:
-      'a service node sent bytes that cannot be decoded; in `page.error`, your codec refused a message',
+      'a service node sent bytes that cannot be decoded; in `page.error`, it means that your codec rejected a message',
     retryHelps: true,
-    whatToDo: 'use another service node; for `page.error`, check the codec, since no retry helps'
+    whatToDo:
+      'use another service node; for `page.error`, check the codec, as retrying will not help'
   },
   ERR_PROTOCOL_VIOLATION: {
     cause: 'a service node broke the rules of a protocol',
@@ -39,16 +40,15 @@ export const ERROR_CODES = {
     whatToDo: 'use another service node; `detail` says which rule'
   },
   ERR_REMOTE_STATUS: {
-    cause: 'a service node refused a request',
+    cause: 'a service node rejected a request',
     retryHelps: true,
     whatToDo:
-      'after a `statusCode` of 429 or 5xx, try again later; after 403, log in; after another 4xx, read `statusDesc`'
+      'check `statusCode`: for 429 or 5xx, try again later; for 403, log in; for any other 4xx, read `statusDesc`'
   },
   ERR_NO_USABLE_PEER: {
     cause: 'none of the configured service nodes could be used',
     retryHelps: true,
-    whatToDo:
-      'read `failures`, which has a reason for each node; check the addresses and the network'
+    whatToDo: 'check the addresses and the network; `failures` has the reason for each node'
   },
   ERR_CONNECTION: {
     cause: 'a service node could not be reached, or the connection to it broke',
@@ -57,9 +57,9 @@ export const ERROR_CODES = {
   },
   ERR_ADDRESS: {
     cause:
-      'an address cannot be opened from here, such as ws from an https page, or tcp from any page or with websocketsOnly',
+      'an address is malformed or cannot be dialed from here, such as ws:// from an HTTPS page, or TCP from a browser or with `websocketsOnly`',
     retryHelps: false,
-    whatToDo: 'configure another address; the message says what is wrong with this one'
+    whatToDo: 'use another address; the message says what is wrong with this one'
   },
   ERR_CLUSTER_MISMATCH: {
     cause: 'a service node belongs to another cluster',
@@ -67,21 +67,21 @@ export const ERROR_CODES = {
     whatToDo: 'correct the cluster id, or remove the node; the error has both cluster ids'
   },
   ERR_SHARD_MISMATCH: {
-    cause: 'service nodes have different shards, so users may not see each other',
+    cause: "service nodes have different shards, so users may not see one another's messages",
     retryHelps: false,
-    whatToDo: 'set the option `network`; the error has both lists of shards'
+    whatToDo: 'set the `network` option; the error has both lists of shards'
   },
   ERR_UNSUPPORTED: {
     cause: 'the service node, its protocol version, or the browser does not support the request',
     retryHelps: false,
-    whatToDo: 'use another service node, or the alternative that the message names'
+    whatToDo: 'use another service node, or the alternative that the message suggests'
   },
   ERR_LIMIT_EXCEEDED: {
     cause:
-      'an answer was too large, a count was too high, a queue was full, or an upload was too slow',
+      'a response was too large, a count was too high, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
-      'request less at once, or raise the limit if there is an option for it; `limit` is its value'
+      'request less at a time, or raise the limit if it is configurable; `limit` has its current value'
   },
   ERR_TIMEOUT: {
     cause: 'the call, or one step of it, took too long',
@@ -89,43 +89,43 @@ export const ERROR_CODES = {
     whatToDo: 'try again, or raise `timeoutMs`'
   },
   ERR_CLOSED: {
-    cause: 'the object was closed, such as the light node, the archive or the outbox',
+    cause: 'the light node, archive, outbox or similar object was closed',
     retryHelps: false,
     whatToDo: 'create a new one'
   },
   ERR_INCOMPLETE_HISTORY: {
     cause: 'the history could not be read to its end; `cause` says why',
     retryHelps: true,
-    whatToDo: 'continue: pass `position` to a new query with the same criteria'
+    whatToDo: 'to resume, pass `position` to a new query with the same criteria'
   },
   ERR_NOT_STORED: {
     cause:
-      'a pushed message, messages of a channel, or parts of a file are not known to have reached a store node',
+      "there is no confirmation that a store node has a pushed message, a channel's messages or a file's parts",
     retryHelps: true,
     whatToDo:
-      '`ids` lists the messages: call `retry` for those that have failed, and `flush` again; for a push or a file, check the clock'
+      "in a channel, call `retry` for the failed messages in `ids`, then `flush` again; for a push or a file, check the device's clock"
   },
   ERR_FILE_EXPIRED: {
-    cause: 'every store node has answered, and none has all parts of the file',
+    cause: 'every store node responded, but none has all parts of the file',
     retryHelps: false,
     whatToDo: 'ask the sender to upload the file again'
   },
   ERR_DECRYPTION: {
     cause: 'the message is not encrypted, was encrypted with another key, or was altered',
     retryHelps: false,
-    whatToDo: 'skip the message: anybody can publish anything on a topic'
+    whatToDo: 'skip the message, since anyone can publish anything on a topic'
   },
   ERR_STORAGE: {
     cause: 'the local database cannot be opened, read or written',
     retryHelps: false,
     whatToDo:
-      'read `reason`: `lost` means that it was deleted or closed, as at a logout; if it is `blocked`, close other tabs and try again'
+      'check `reason`: `lost` means that the database was deleted or closed, for example at logout; for `blocked`, close other tabs and try again'
   },
   ERR_STORAGE_FULL: {
-    cause: 'the disk or the quota is full; nothing that was stored before is lost',
+    cause: 'the disk is full or the storage quota is used up; existing data is intact',
     retryHelps: false,
     whatToDo:
-      'free some space or request persistent storage; for a channel set `maxBytes`, for an archive call `prune`'
+      'free up space or request persistent storage; set `maxBytes` on a channel, or call `prune` on an archive'
   }
 } as const
 
@@ -167,7 +167,9 @@ export class MessageTooLargeError extends WakuLightError {
   readonly limitBytes: number
 
   constructor(sizeBytes: number, limitBytes: number) {
-    super(`message of ${sizeBytes} bytes exceeds the limit of ${limitBytes} bytes`)
+    super(
+      `message of ${sizeBytes} bytes exceeds the limit of ${limitBytes} bytes; split it, or upload it with waku-light/files`
+    )
     this.sizeBytes = sizeBytes
     this.limitBytes = limitBytes
   }
@@ -224,7 +226,9 @@ export class RemoteStatusError extends WakuLightError {
   declare readonly peerId: string
 
   constructor(init: { statusCode: number; statusDesc: string; requestId: string; peerId: string }) {
-    super(`service node answered ${init.statusCode}${init.statusDesc && `: ${init.statusDesc}`}`)
+    super(
+      `the service node returned status ${init.statusCode}${init.statusDesc && `: ${init.statusDesc}`}`
+    )
     Object.assign(this, init)
   }
 }
@@ -249,18 +253,24 @@ export class NoUsablePeerError extends WakuLightError {
    * @param message - overrides the default message, which lists the failures
    */
   constructor(failures: readonly PeerFailure[], message?: string) {
-    const texts = failures.map(({ peerId, error }) =>
-      error.message.startsWith(peerId) ? error.message : `${peerId}: ${error.message}`
-    )
-    const reasons = [...new Set(texts)].join('; ') // A node may fail twice in the same way.
-    super(
-      message ??
-        (failures.length === 0
-          ? 'no service node is configured; add a ws:// or wss:// URL to serviceNodes'
-          : `no service node could be used (${reasons})`)
-    )
+    super(message ?? describeFailures(failures))
     this.failures = failures
   }
+}
+
+function describeFailures(failures: readonly PeerFailure[]): string {
+  if (failures.length === 0) {
+    return 'no service node is configured; add a ws:// or wss:// URL to serviceNodes'
+  }
+  const namesNode = ({ peerId, error }: PeerFailure): boolean =>
+    'namesNode' in error || error.message.startsWith(peerId)
+  const texts = failures.map((failure) =>
+    namesNode(failure) ? failure.error.message : `${failure.peerId}: ${failure.error.message}`
+  )
+  const reasons = [...new Set(texts)] // A node may fail twice in the same way.
+  return reasons.length === 1 && failures.every(namesNode)
+    ? reasons.join()
+    : `no service node could be used (${reasons.join('; ')})`
 }
 
 /** A service node could not be reached, or the connection to it broke. */
@@ -295,7 +305,7 @@ export class ClusterMismatchError extends WakuLightError {
 
   constructor(clusterId: number, remoteClusterId: number | undefined, peerId: string) {
     super(
-      `service node is in cluster ${remoteClusterId ?? '(not stated)'}, not in cluster ${clusterId}`
+      `the service node is in ${remoteClusterId === undefined ? 'an unknown cluster' : `cluster ${remoteClusterId}`}, not in cluster ${clusterId}; correct your cluster id, or use another node`
     )
     this.clusterId = clusterId
     this.remoteClusterId = remoteClusterId
@@ -318,7 +328,9 @@ export class ShardMismatchError extends WakuLightError {
   readonly peerId: string
 
   constructor(shards: readonly number[], remoteShards: readonly number[], peerId: string) {
-    super(`${peerId} has shards ${remoteShards.join()}, but ${shards.join()} are in use`)
+    super(
+      `service node ${peerId} has shards [${remoteShards.join()}], but the light node uses [${shards.join()}]`
+    )
     this.shards = shards
     this.remoteShards = remoteShards
     this.peerId = peerId
@@ -374,8 +386,12 @@ export class ClosedError extends WakuLightError {
   override readonly name: string = 'ClosedError'
   override readonly code = 'ERR_CLOSED'
 
-  constructor(what = 'the light node') {
-    super(`${what} is closed`)
+  constructor(what?: string) {
+    super(
+      what === undefined
+        ? 'the light node is closed; await your last call before you close it'
+        : `${what} is closed`
+    )
   }
 }
 
@@ -424,7 +440,9 @@ export class FileExpiredError extends WakuLightError {
   override readonly code = 'ERR_FILE_EXPIRED'
 
   constructor() {
-    super('the file has expired, or is on another network: no store node has all of its parts')
+    super(
+      'no store node has all parts of the file; it has expired, or was uploaded to another network'
+    )
   }
 }
 

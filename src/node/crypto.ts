@@ -41,7 +41,7 @@ export const assertNativeBytes: (() => void) | undefined = () => {
     throw new UnsupportedError(
       "a test environment such as jsdom has replaced Node's Uint8Array or ArrayBuffer, so libp2p cannot connect. In Vitest, start the file with " +
         '"// @vitest-environment happy-dom", or with "// @vitest-environment node" if it needs no DOM. To keep jsdom, see waku-light/docs/more/testing.md#tests-with-vitest. ' +
-        'In Jest, add the set-up file from waku-light/docs/more/testing.md#tests-with-jest'
+        'In Jest, add the setup file from waku-light/docs/more/testing.md#tests-with-jest'
     )
   }
 }

@@ -30,7 +30,7 @@ export interface FirstSocket {
 export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSocket | undefined {
   const socket = options?.socket ?? undefined
   if (socket !== undefined && !isSocket(socket)) {
-    throw new InvalidArgumentError('socket', 'must be a WebSocket, as from new WebSocket(url)')
+    throw new InvalidArgumentError('socket', 'must be a WebSocket, such as new WebSocket(url)')
   }
   const url = options && findFirstUrl(options)
   if (url === undefined) {
@@ -38,7 +38,7 @@ export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSo
   }
   if (socket !== undefined && socket.url !== url) {
     const cure = `open it with the URL of the first service node, ${formatAddress(url)}`
-    warnOnce(`the option socket was ignored; ${cure}`)
+    warnOnce(`the socket option was ignored; ${cure}`)
   } else if (socket !== undefined && !(TAKEN in socket)) {
     Object.defineProperty(socket, TAKEN, { value: true })
     socket.addEventListener('error', () => {}) // The `ws` package would throw if we close it while it connects.

@@ -80,7 +80,7 @@ export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 export function answerPing(stream: Stream): void {
   stream.addEventListener('message', ({ data }) => {
     if (stream.writeStatus !== 'writable' || !stream.send(data)) {
-      stream.abort(new ConnectionError('the peer pings faster than it reads'))
+      stream.abort(new ConnectionError('the peer sends pings faster than it reads the replies'))
     }
   })
   stream.addEventListener('remoteCloseWrite', () => {

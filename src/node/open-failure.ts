@@ -1,23 +1,23 @@
 /** Causes by the code of Node's error. The texts are fixed, so that nothing a server sends gets into an error. */
 const CAUSES: readonly (readonly [RegExp, string])[] = [
-  [/^ECONNREFUSED$/, 'nothing listens on this port: the node is stopped, or the port is wrong'],
-  [/^ENOTFOUND$/, 'the host name is not known'],
+  [/^ECONNREFUSED$/, 'the node is not running, or the port is wrong'],
+  [/^ENOTFOUND$/, 'the host name was not found'],
   [/^EAI_/, 'the host name could not be looked up'],
   [/^E(HOST|NET)UNREACH$/, 'there is no route to the host'],
-  [/^(ETIMEDOUT|UND_ERR_\w+_TIMEOUT)$/, 'the host does not answer'],
-  [/^UND_ERR_SOCKS5_REPLY_\d/, 'the proxy did not connect to the node'],
-  [/^UND_ERR_SOCKS5_AUTH/, 'the proxy needs another user name or password'],
-  [/^UND_ERR_SOCKS5_VERSION$/, 'the proxy does not speak SOCKS5'],
+  [/^(ETIMEDOUT|UND_ERR_\w+_TIMEOUT)$/, 'the host did not respond'],
+  [/^UND_ERR_SOCKS5_REPLY_\d/, 'the proxy could not connect to the node'],
+  [/^UND_ERR_SOCKS5_AUTH/, 'the proxy needs a valid user name and password'],
+  [/^UND_ERR_SOCKS5_VERSION$/, 'the proxy does not support SOCKS5'],
   [/^CERT_HAS_EXPIRED$/, 'the certificate has expired'],
   [/^CERT_NOT_YET_VALID$/, 'the certificate is not valid yet'],
-  [/^ERR_TLS_CERT_ALTNAME_INVALID$/, 'the certificate is for another name'],
+  [/^ERR_TLS_CERT_ALTNAME_INVALID$/, 'the certificate is for a different host name'],
   [/SELF_SIGNED/, 'the certificate is self-signed'],
-  [/^UNABLE_TO_(VERIFY|GET_ISSUER)/, 'the issuer of the certificate is not known'],
-  [/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/, 'the port does not speak TLS'],
+  [/^UNABLE_TO_(VERIFY|GET_ISSUER)/, "the certificate's issuer is not trusted"],
+  [/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/, 'the port does not use TLS'],
   [/^ERR_SSL_/, 'the TLS handshake failed'],
   [
     /^(ECONNRESET|EPIPE|UND_ERR_SOCKET|HPE_\w+)$/,
-    "no HTTP answer came: the port may be libp2p's tcp port, or ws and wss are mixed up, or the node is full and takes no more connections"
+    'the server sent no HTTP response, so the node may be full, this may be its TCP port, or ws:// and wss:// may be mixed up'
   ]
 ]
 
@@ -39,7 +39,7 @@ export function describeOpenFailure(
 ): string | undefined {
   if (/^on(Headers|ResponseStart)$/.test(method)) {
     const status = args.find((value) => typeof value === 'number') ?? 0
-    return status < 200 ? undefined : `HTTP ${status}: ${describeStatus(status)}`
+    return status < 200 ? undefined : `${describeStatus(status)} (HTTP ${status})`
   }
   if (!/^on(Response)?Error$/.test(method)) {
     return undefined
@@ -51,7 +51,7 @@ export function describeOpenFailure(
     return undefined
   }
   return isElsewhere(error, new URL(url))
-    ? `${known}: the proxy cannot be reached`
+    ? `the proxy cannot be reached (${known})`
     : describeCode(known)
 }
 
@@ -65,14 +65,14 @@ function isElsewhere(error: SocketError, url: URL): boolean {
 /** Adds the likely cause to the code of Node's error. */
 export function describeCode(code: string): string {
   const cause = CAUSES.find(([pattern]) => pattern.test(code))?.[1]
-  return cause === undefined ? code : `${code}: ${cause}`
+  return cause === undefined ? code : `${cause} (${code})`
 }
 
 function describeStatus(status: number): string {
   if (status === 401 || status === 403 || status === 429) {
-    return 'the server refuses this client'
+    return 'the server rejected this client'
   }
   return status >= 500
     ? 'the server is overloaded, or is a proxy that cannot reach the node'
-    : "a web server answers, but no websocket: the path is wrong, or this is the node's admin port"
+    : "the server did not accept a WebSocket, so the path is wrong or this is the node's admin port"
 }

@@ -3,9 +3,10 @@ import { tcp } from '@libp2p/tcp'
 import { CODE_P2P } from '@multiformats/multiaddr'
 import { findBuiltIn } from '../base/lib/built-in.ts'
 import { allowTcp, type OtherTransports } from '../base/peers/dialing/other-transports.ts'
+import { OpenError } from '../base/peers/dialing/unreached.ts'
 import { isWebSocket } from '../base/peers/model/addresses.ts'
 import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
-import { ClosedError, ConnectionError } from '../errors.ts'
+import { ClosedError } from '../errors.ts'
 import { describeCode } from './open-failure.ts'
 import { type ClosingWebSockets, withUpgrade } from './websockets.ts'
 
@@ -50,7 +51,7 @@ function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
         } catch (cause) {
           options.signal.throwIfAborted()
           const name = address.decapsulateCode(CODE_P2P).toString()
-          throw new ConnectionError(`${name} ${describe(cause as Error, isOpened)}`, { cause })
+          throw new OpenError(name, describe(cause as Error, isOpened), { cause })
         }
       }
       return transport
@@ -67,10 +68,10 @@ function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
 /** Says why a dial has failed, before or after its socket was opened. */
 function describe({ code = '', message }: Error & { code?: string }, isOpened: boolean): string {
   if (!isOpened) {
-    return `did not open (${describeCode(code) || message})`
+    return describeCode(code) || message
   }
   const hint = message.includes('identity key')
     ? ''
-    : '; if this is a websocket port, add /ws or /wss; otherwise the node may be full'
-  return `failed the handshake (${message})${hint}`
+    : '; if this is a WebSocket port, add /ws or /wss; otherwise the node may be full'
+  return `the handshake failed (${message})${hint}`
 }

@@ -145,7 +145,10 @@ export class Cluster {
       this.#assertCluster(connection, peer, remote)
     } catch (error) {
       const peerId = connection.remotePeer.toString()
-      this.#init.logger.debug('metadata not answered', { peerId, reason: String(error) })
+      this.#init.logger.debug('no response to the metadata request', {
+        peerId,
+        reason: String(error)
+      })
     }
   }
 
@@ -239,7 +242,10 @@ export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig 
     throw new UnsupportedError(`the service node did not report its cluster; ${SET_NETWORK}`)
   }
   if (clusterId > MAX_CLUSTER_ID || shards.some((shard) => shard > MAX_SHARD)) {
-    throw new ProtocolViolationError('metadata', 'the node states a cluster or shard out of range')
+    throw new ProtocolViolationError(
+      'metadata',
+      'the node reported a cluster or shard that is out of range'
+    )
   }
   const known = KNOWN_SHARDS[clusterId]
   if (known !== undefined) {

@@ -22,7 +22,7 @@ export function fromNetworkOptions(options: NetworkOptions): NetworkConfig | und
   const named = Array.from(pubsubTopics ?? [], (topic) => parsePubsubTopic(String(topic)))
   const clusterId = options.clusterId ?? named.find(Boolean)?.clusterId
   if (shardCount !== undefined && pubsubTopics !== undefined) {
-    throw new InvalidArgumentError('pubsubTopics', 'must not be given together with shardCount')
+    throw new InvalidArgumentError('pubsubTopics', 'cannot be combined with shardCount')
   }
   if (clusterId !== undefined && pubsubTopics !== undefined) {
     return { clusterId, pubsubTopics }
@@ -30,7 +30,7 @@ export function fromNetworkOptions(options: NetworkOptions): NetworkConfig | und
   if (clusterId !== undefined && shardCount !== undefined) {
     return { clusterId, shards: listShards(shardCount) }
   }
-  warnOnce('the network is incomplete and was ignored; use network: { clusterId, shards }')
+  warnOnce('ignoring an incomplete network configuration; pass network: { clusterId, shards }')
   return undefined
 }
 

@@ -142,9 +142,7 @@ export function toPeerSettings(
   const network: Network | undefined = named && { ...named, ...copyNetwork(named) }
   const { serviceNodes = network?.discovery && [], allowPrivateAddresses } = given
   if (typeof allowPrivateAddresses === 'string') {
-    warnOnce(
-      'allowPrivateAddresses must be true or false; any text but an empty one counts as true'
-    )
+    warnOnce('allowPrivateAddresses must be true or false; any non-empty string counts as true')
   }
   if (!Array.isArray(serviceNodes)) {
     throw toListError(serviceNodes)

@@ -48,11 +48,11 @@ export async function shakeHands(
   // Noise only compares ids that contain their key, which those of RSA keys do not.
   if (expected !== undefined && !expected.equals(remotePeer)) {
     throw new UnexpectedPeerError(
-      `the address names ${expected.toString()}, but ${remotePeer.toString()} answers`
+      `expected the peer id ${expected.toString()}, but the node has ${remotePeer.toString()}`
     )
   }
   if (remotePeer.equals(peerId)) {
-    throw new InvalidPeerIdError('the node has our own peer id')
+    throw new InvalidPeerIdError('the node has the same peer id as this client')
   }
   const factory = streamMuxer ?? (await selectMuxer(muxerFactory, connection, signal))
   return {

@@ -99,7 +99,9 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
       const { maxOutboundStreams } =
         this.#components.handlers.get(stream.protocol)?.options ?? options
       if (this.#countLike(stream) > (maxOutboundStreams ?? MAX_OUTBOUND_STREAMS)) {
-        throw new TooManyOutboundProtocolStreamsError(`too many streams of ${stream.protocol}`)
+        throw new TooManyOutboundProtocolStreamsError(
+          `too many open streams for ${stream.protocol}`
+        )
       }
       await this.#recordProtocol(stream)
       return stream
@@ -129,7 +131,7 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
       throw new UnsupportedProtocolError(`${stream.protocol} is no longer handled`)
     }
     if (this.#countLike(stream) > (record.options.maxInboundStreams ?? MAX_INBOUND_STREAMS)) {
-      throw new TooManyInboundProtocolStreamsError(`too many streams of ${stream.protocol}`)
+      throw new TooManyInboundProtocolStreamsError(`too many open streams for ${stream.protocol}`)
     }
     await this.#recordProtocol(stream)
     await record.handler(stream, this)

@@ -183,7 +183,7 @@ export async function dialFirst(
   signal: AbortSignal
 ): Promise<Connection> {
   const drop = (late: Connection): void =>
-    late.abort(new ConnectionError('another address was faster'))
+    late.abort(new ConnectionError('another address of this node connected first'))
   const attempts = multiaddrs.map(
     (address, index) => async (inner: AbortSignal) =>
       await withDeadline('dial', { signal: inner }, timeoutMs, async ({ signal: bounded }) => {
@@ -235,7 +235,9 @@ async function dialFurther(
   const connection = await libp2p.dial(bare, options)
   const remoteId = connection.remotePeer.toString()
   if (peerId !== undefined && remoteId !== peerId) {
-    const error = new ConnectionError(`${remoteId} answers at ${bare.toString()}`)
+    const error = new ConnectionError(
+      `the node at ${bare.toString()} has a different peer id, ${remoteId}`
+    )
     connection.abort(error)
     throw error
   }

@@ -90,7 +90,7 @@ export class Discovery {
       this.#demand--
       peers.emitChange()
     }
-    const error = new ConnectionError('there are no further nodes that can be used')
+    const error = new ConnectionError('discovery found no other usable nodes')
     const ends = this.#sources.map(({ name }) => ({ peerId: name, error }))
     throw createOutageError(this.failures.length > 0 ? this.failures : ends)
   }
@@ -227,7 +227,7 @@ export class Discovery {
     if (found.error !== undefined) {
       peer.refusal = new UnsupportedError(found.error.message, { cause: found.error })
     } else if (found.multiaddrs.length === 0) {
-      peer.refusal = new UnsupportedError('the node lists no address')
+      peer.refusal = new UnsupportedError("the node's record has no address")
     } else if ((found.clusterId ?? clusterId) !== clusterId) {
       peer.refusal = new ClusterMismatchError(clusterId, found.clusterId, found.peerId)
     }

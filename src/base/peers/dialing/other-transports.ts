@@ -18,7 +18,7 @@ const SAMPLES = ['/dns4/node.example/tcp/1', '/ip4/192.0.2.1/udp/1/quic-v1']
 
 /** Allows plain TCP. */
 export function allowTcp(): OtherTransports {
-  return allowTransports((kind) => kind === 'tcp', 'is neither a websocket nor a TCP address')
+  return allowTransports((kind) => kind === 'tcp', 'not a WebSocket or TCP address')
 }
 
 /**
@@ -66,7 +66,7 @@ export async function askTransports(
   }
   return allowTransports(
     (kind) => answers.get(kind) !== false,
-    'is not a websocket address, and libp2p has no other transport that may dial it'
+    'not a WebSocket address, and libp2p has no other transport that can dial it'
   )
 }
 

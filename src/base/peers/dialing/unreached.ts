@@ -3,8 +3,20 @@ import { formatAddress, toAddressSpace, toUrl } from '../model/addresses.ts'
 import { type Peer, withoutPeerId } from '../model/peer.ts'
 import { UNREACHED } from '../outage.ts'
 
+/** A socket did not open. */
+export class OpenError extends ConnectionError {
+  constructor(address: string, reason?: string, options?: { cause?: unknown }) {
+    super(`cannot connect to ${address}${reason ? `: ${reason}` : ''}`, options)
+  }
+
+  /** Tells {@link NoUsablePeerError} not to repeat the address. */
+  get namesNode(): true {
+    return true
+  }
+}
+
 /** A WebSocket did not open, and the platform gave no reason. */
-export class UnopenedError extends ConnectionError {}
+export class UnopenedError extends OpenError {}
 
 /** In a browser, records what is known about a dial that failed for no stated reason. Never rejects. */
 export async function noteUnreached(peer: Peer, error: unknown): Promise<void> {

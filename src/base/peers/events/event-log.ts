@@ -93,7 +93,7 @@ export class EventLog {
   /** Warns while requests are still waiting, since a dead connection can look like a slow one for a minute. */
   readSilence(peer: Peer, silence: Omit<BaseNodeEvent, keyof NodeResult>): void {
     if (!this.#closing.aborted && this.#fail(peer, CONNECTION, 'silent')) {
-      const reason = `nothing has arrived for ${silence.durationMs} ms; the link is very slow, or the connection is dead`
+      const reason = `nothing has arrived for ${silence.durationMs} ms; the connection is very slow or dead`
       this.#logger.warn('service node is silent', { ...silence, reason })
     }
   }

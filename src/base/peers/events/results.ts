@@ -17,17 +17,20 @@ export interface ResponseStatus {
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [/disk (is )?full|no space left/i, "the node's disk is full"],
   [/check (permissions|whether)/, 'the node cannot check permissions'],
-  [/^429 .*budget/, 'too many requests: the budget of this IP address is used up'],
-  [/^429|rate-limited/, 'too many requests: the node limits the rate'],
+  [/^429 .*budget/, 'too many requests: this IP address has used up its budget'],
+  [/^429|rate-limited/, "too many requests: the node's rate limit was exceeded"],
   [/^403|forbidden/, 'forbidden: the node does not allow this client, topic or query'],
-  [/^404/, 'the node does not know the subscription'],
+  [/^404/, 'the node has no such subscription'],
   [/^413|size exceed/i, 'the message is too large'],
   [/^421/, 'the node does not serve the shard'],
   [/^504|\brln\b/i, 'the RLN proof is missing or invalid'],
   [/timestamp/i, "the timestamp is too far from the node's clock"],
-  [/^503 .*maximum/, 'the node is full: it takes no more subscriptions'],
-  [/not-relayed/, 'the node did not relay the message: it has no peers, or knew the message'],
-  [/^4/, 'the node finds the request invalid']
+  [/^503 .*maximum/, 'the node has reached its subscription limit'],
+  [
+    /not-relayed/,
+    'the node did not relay the message: it has no peers, or had already seen the message'
+  ],
+  [/^4/, 'the node rejected the request as invalid']
 ]
 
 /** Returns the result of a request that the node has answered. */
@@ -37,7 +40,7 @@ export function fromStatus({ isAccepted, statusCode, statusDesc }: ResponseStatu
     return { outcome: 'ok', ...code }
   }
   const text = `${statusCode} ${statusDesc}`
-  const [, reason = 'the node reports an error'] =
+  const [, reason = 'the node returned an error'] =
     REFUSALS.find(([pattern]) => pattern.test(text)) ?? []
   return { outcome: 'refused', ...code, errorCode: 'ERR_REMOTE_STATUS', reason }
 }

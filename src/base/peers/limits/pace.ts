@@ -168,7 +168,7 @@ export class Pace {
       return this.#start(request)
     }
     if (queue.length >= this.#maxWaiting) {
-      throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
+      throw new LimitExceededError('too many requests are queued for this node', this.#maxWaiting)
     }
     const deadline = new Deadline([caller])
     // It must not keep the allowance of a request that the node may still refuse. A direct one may itself be part of a running one.

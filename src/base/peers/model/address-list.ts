@@ -29,7 +29,7 @@ export function splitAddresses(text: string): string[] {
 function removeComments(text: string): string {
   // Some people put a comment after each address, and all of them on one line.
   if (/^[^#/\n]*\/[^#\n]*[ ,;]#[^#\n]*[,;] ?(\/|wss?:)/m.test(text)) {
-    warnOnce('in a list of addresses, a # hides the addresses after it on the same line')
+    warnOnce('a # in an address list starts a comment, so the rest of that line was ignored')
   }
   return text.replace(QUOTED_OR_COMMENT, (_, quote?: string, quoted = '', before = '') =>
     quote === undefined ? `${before} ` : ` ${removeComments(quoted as string)} `

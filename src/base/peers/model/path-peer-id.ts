@@ -25,15 +25,19 @@ export function findPathPeerId(
     .filter((id) => LIKE_ID.test(id))
   const [peerId, other] = new Set(
     marked.map(
-      (id) => toUsualForm(id) ?? refuse('has a damaged peer id; copy the whole address again')
+      (id) => toUsualForm(id) ?? refuse('the peer id is malformed; copy the whole address again')
     )
   )
   if (peerId === undefined && /\/(p2p|ipfs)\/(\W|$)/i.test(text)) {
     // A setting that is empty or was not expanded makes such an address. But it may be a proxy's
     // real path, so it is not refused.
-    warnOnce("an address has no peer id after /p2p/, so the node's key is not checked; add the id")
+    warnOnce(
+      "an address has no peer id after /p2p/, so the node's identity is not verified; add the peer id"
+    )
   }
-  return other === undefined ? peerId : refuse('has several peer ids; keep only that of the node')
+  return other === undefined
+    ? peerId
+    : refuse("the address has several peer ids; keep only the node's own")
 }
 
 function toUsualForm(id: string): string | undefined {

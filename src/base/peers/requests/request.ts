@@ -268,7 +268,7 @@ export async function answer(
 async function readFrame(frames: Frames, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>> {
   const frame = await frames.read(signal)
   if (frame === undefined) {
-    throw new ConnectionError('the stream ended before a whole frame')
+    throw new ConnectionError('the stream ended before a complete frame arrived')
   }
   return frame as Uint8Array<ArrayBuffer>
 }

@@ -35,7 +35,7 @@ export async function withTypedErrors<T>(
     if (nameOf(error) === 'UnsupportedProtocolError') {
       throw createUnsupportedError(protocols, error)
     }
-    const failure = new ConnectionError('a stream could not be opened', { cause: error })
+    const failure = new ConnectionError('could not open a stream', { cause: error })
     if (/^(Connection|Muxer)ClosedError$/.test(nameOf(error))) {
       connection.abort(failure) // libp2p may go on listing it as open
     }
@@ -47,7 +47,10 @@ export function createUnsupportedError(
   protocols: readonly string[],
   cause?: unknown
 ): UnsupportedError {
-  return new UnsupportedError(`the peer speaks none of ${protocols.join(', ')}`, { cause })
+  return new UnsupportedError(
+    `the peer does not support any of these protocols: ${protocols.join(', ')}`,
+    { cause }
+  )
 }
 
 /** Ends an answered stream, and resets the oldest ones if the node keeps too many open. */
