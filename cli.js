@@ -53,7 +53,7 @@ function restart(node) {
 if (version[0] < 22 || (version[0] === 22 && version[1] < 13)) {
   const node = process.env.WAKU_LIGHT_RESTARTED === undefined ? findLockedNode() : undefined
   if (node === undefined) {
-    fail('Node.js 22.13 or newer is needed, but this is ' + process.versions.node)
+    fail('Node.js 22.13 or newer is required, but you are running ' + process.versions.node)
   } else {
     restart(node)
   }

@@ -13,11 +13,11 @@ import { readNodes } from '../examples/chat/address.ts'
 
 const USAGE = `npm start [-- OPTIONS]
 
-  --once             exit after the report: status 0 if every message arrived, else 1
-  --node MULTIADDR   use this service node instead of two local ones; give it twice to
+  --once             exit after the report: status 0 if every message arrived, otherwise 1
+  --node MULTIADDR   use this service node instead of two local ones; pass it twice to
                      push to the first and read from the second
-  --fleet NUMBER     start this many nodes on one PostgreSQL, and kill one of them in the
-                     middle. Downloads PostgreSQL (60 MB) if it is not installed`
+  --fleet NUMBER     start this many nodes on one PostgreSQL database and kill one of them
+                     halfway through. Downloads PostgreSQL (60 MB) if it is not installed`
 const MESSAGE_COUNT = 30
 /** The README's program reads this topic in pages of 25. */
 const README_TOPIC = '/team-chat/1/lobby/plain'
@@ -46,7 +46,10 @@ const contentTopic = `/waku-light-start/1/${id}/text`
 try {
   const fleet =
     fleetSize &&
-    (await step(`start ${fleetSize} service nodes on one PostgreSQL`, startNodesOnPostgres))
+    (await step(
+      `start ${fleetSize} service nodes on one PostgreSQL database`,
+      startNodesOnPostgres
+    ))
   const nodes =
     fleet ?? (remote.length > 0 ? undefined : await step('start two service nodes', startNodes))
   if (nodes) await step('wait until the nodes relay to each other', () => waitForRelay(nodes))
@@ -65,31 +68,30 @@ try {
 
   // At somebody else's node, that topic may have real readers. A fleet does not listen at the README's port.
   if (nodes && !fleet) {
-    await step(
-      `push ${MESSAGE_COUNT} messages to ${README_TOPIC}, for the README's program`,
-      (log) => pushMessages([pushAddress], README_TOPIC, log)
+    await step(`push ${MESSAGE_COUNT} messages to ${README_TOPIC} for the README example`, (log) =>
+      pushMessages([pushAddress], README_TOPIC, log)
     )
   }
   const [chatUrl, textUrl, inboxUrl, historyUrl] = await step(
     'build and serve the example pages',
     () => Promise.all(['chat', 'shared-text', 'inbox', 'history'].map(servePage))
   )
-  console.log(`\nOpen this link to page through the ${MESSAGE_COUNT} messages from above:\n`)
+  console.log(`\nOpen this link to page through the ${MESSAGE_COUNT} messages pushed above:\n`)
   printLink(historyUrl, { topic: contentTopic, node: readAddress })
   console.log('Or open both of these to chat with yourself, through different service nodes:\n')
   const name = `demo-${id}`
   printLink(chatUrl, { room: name, nick: 'Ada', node: pushAddress })
   printLink(chatUrl, { room: name, nick: 'Grace', node: readAddress })
-  console.log('Or write one text in two windows:\n')
+  console.log('Or edit a shared text in two windows:\n')
   printLink(textUrl, { name, node: pushAddress })
   printLink(textUrl, { name, node: readAddress })
-  console.log('Or open a support inbox, which shows the link for its visitors:\n')
+  console.log('Or open a support inbox, which shows a link to share with visitors:\n')
   printLink(inboxUrl, { node: pushAddress })
   console.log(
-    `Or start a bot that answers in the room "bots":\n\n  npx node examples/bot.ts ${readAddress}\n`
+    `Or start a bot that replies in the "bots" room:\n\n  npx node examples/bot.ts ${readAddress}\n`
   )
   console.log(
-    `Press Ctrl-C to stop.${nodes ? ' The service nodes forget all messages then.' : ''}\n`
+    `Press Ctrl-C to stop.${nodes ? ' All messages stored on the service nodes will be lost.' : ''}\n`
   )
   for (const warning of portWarnings) console.warn(`${warning}\n`) // It has scrolled away by now.
 } catch (error) {
@@ -107,20 +109,22 @@ function parseOptions() {
     }
     for (const name of ['once', 'node', 'fleet']) {
       if (process.env[`npm_config_${name}`] !== undefined) {
-        throw new Error(`npm has kept --${name} for itself; write: npm start -- --${name}`)
+        throw new Error(
+          `npm consumed --${name} instead of passing it on; run "npm start -- --${name}"`
+        )
       }
     }
     const { values } = parseArgs({ options })
     const fleet = values.fleet === undefined ? undefined : Number(values.fleet)
     if (fleet !== undefined && !(Number.isInteger(fleet) && fleet >= 2)) {
-      throw new Error('--fleet needs a whole number of nodes, at least 2')
+      throw new Error('--fleet must be a whole number of at least 2')
     }
     const lists = values.node.map((node) => readNodes(new URLSearchParams({ node })))
     if (lists.some(({ length }) => length === 0)) {
-      throw new Error('--node is empty; give it an address, or leave it out to start local nodes')
+      throw new Error('--node is empty; pass an address, or omit the flag to start local nodes')
     }
     if (fleet !== undefined && lists.length > 0) {
-      console.warn('--node is ignored, because --fleet starts nodes of its own')
+      console.warn('--node is ignored because --fleet starts its own nodes')
     }
     return { ...values, fleet, node: lists.flat() }
   } catch (error) {
@@ -164,7 +168,7 @@ async function startNode(port, peers = []) {
     const node = await start(0)
     const [, used] = /tcp\/(\d+)/.exec(node.multiaddrs[0])
     const warning = [
-      `Port ${port} is taken, so a node listens at ${used} instead. The links that this command prints work,`,
+      `Port ${port} is in use, so a node is listening on ${used} instead. The links printed here will work,`,
       `but the samples in the README and the guides, and the website's live chat, connect to ${port}.`,
       `Either stop the other program (perhaps another \`npm start\`) and start again, or replace ${port} with ${used} in the samples.`
     ]
@@ -192,7 +196,9 @@ async function waitForRelay(nodes) {
     for (const pubsubTopic of PUBSUB_TOPICS) {
       while ((await node.relayPeerCount(pubsubTopic)) < nodes.length - 1) {
         if (++polls > MAX_RELAY_POLLS) {
-          throw new Error(`${node.address} does not relay with all other nodes; start again`)
+          throw new Error(
+            `${node.address} did not establish relay connections to all the other nodes; try again`
+          )
         }
         await sleep(POLL_MS)
       }
@@ -225,7 +231,7 @@ async function pushMessages(addresses, contentTopic, log, onHalf) {
     const { protocol, statusDesc, relayPeerCount } = attempts.at(-1) ?? {}
     if (status !== 'published') {
       const reason = error?.message ?? statusDesc ?? `${relayPeerCount} relay peers`
-      throw new Error(`${addresses[0]} did not publish message ${number}: ${status}, ${reason}`)
+      throw new Error(`${addresses[0]} did not publish message ${number} (${status}): ${reason}`)
     }
     if (number === 1) log(`${protocol}, relay peers: ${relayPeerCount}`)
     sent.push({ hash: toHex(messageHash), timestamp })
@@ -243,12 +249,16 @@ async function readMessages(address, sent, log) {
     const found = []
     const criteria = { contentTopics: [contentTopic], timeStart: sent[0].timestamp }
     for await (const { messages, protocol, completeness } of store.queryPages(criteria)) {
-      log(`${protocol}: ${messages.length} messages, ${completeness}`)
+      log(
+        `${protocol}: ${messages.length} message${messages.length === 1 ? '' : 's'}, ${completeness}`
+      )
       found.push(...messages.map(({ messageHash }) => toHex(messageHash)))
     }
     if (found.join() === expected) break
     if (found.length >= sent.length || polls === MAX_ARRIVAL_POLLS) {
-      throw new Error(`${address} returned ${found.length} messages, not those that were sent`)
+      throw new Error(
+        `${address} did not return the expected messages (sent ${sent.length}, got ${found.length})`
+      )
     }
     await sleep(POLL_MS) // relay takes a moment
   }

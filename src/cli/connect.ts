@@ -35,7 +35,7 @@ export async function withConnection<T>(
     const network = await node.network({ signal })
     if (network.clusterId !== (target.clusterId ?? network.clusterId)) {
       throw new Error(
-        `the node is in cluster ${network.clusterId}, not in cluster ${target.clusterId}`
+        `the node is in cluster ${network.clusterId}, not cluster ${target.clusterId}`
       )
     }
     terminal.showProgress()
@@ -61,7 +61,7 @@ async function dialAny(
         : [{ peerId: addresses[index] ?? '', error }]
     )
     throw new Error(
-      `cannot connect: ${describeError(new NoUsablePeerError(failures))}. "waku-light check" says more`
+      `cannot connect: ${describeError(new NoUsablePeerError(failures))}. Run "waku-light check" for details`
     )
   }
 }

@@ -22,7 +22,7 @@ export class OutputClosed extends Error {}
 
 /** Says what status 403 means, with the node's own words. */
 export function describeRefusal(statusDesc: string | undefined): string {
-  return `the node does not allow this (403${statusDesc ? `: ${statusDesc}` : ''})`
+  return `the node denied the request (403${statusDesc ? `: ${statusDesc}` : ''})`
 }
 
 /** Returns an error, its causes, and the failures of all nodes in it. */
@@ -58,6 +58,6 @@ export function describeError(error: unknown): string {
   }
   return (error instanceof Error ? error.message : String(error)).replace(
     SET_NETWORK,
-    'pass --cluster-id, and --shard or --shard-count'
+    'pass --cluster-id with either --shard or --shard-count'
   )
 }

@@ -3,9 +3,9 @@ import { UsageError } from './failures.ts'
 
 /** The commands, with their arguments and what they do. */
 export const COMMANDS = {
-  check: ['[ADDRESS...]', 'find out whether a node works, and what to do if not'],
-  pub: ['TOPIC [PAYLOAD]', 'publish a message; without PAYLOAD, or with -, from standard input'],
-  sub: ['TOPIC...', 'print new messages, also those that were sent during an outage'],
+  check: ['[ADDRESS...]', 'diagnose a service node and suggest fixes'],
+  pub: ['TOPIC [PAYLOAD]', 'publish a message (from stdin if PAYLOAD is omitted or -)'],
+  sub: ['TOPIC...', 'print new messages, including any sent during an outage'],
   history: ['[TOPIC...]', 'print stored messages, oldest first']
 } as const
 
@@ -30,47 +30,53 @@ export const FLAGS = {
   node: {
     value: 'ADDRESS',
     short: 'n',
-    help: 'wss:// URL or multiaddr; can be repeated (or WAKU_LIGHT_NODE)'
+    help: 'wss:// URL or multiaddr; repeatable (env: WAKU_LIGHT_NODE)'
   },
-  since: { value: 'TIME', of: ['history'], help: 'from this time on: 2h, 7d, 2026-05-01 14:30' },
-  until: { value: 'TIME', of: ['history'], help: 'before this time' },
-  limit: { value: 'N', of: ['history'], help: 'only the oldest N messages' },
-  last: { value: 'N', of: ['history'], help: 'only the newest N messages' },
-  count: { value: 'N', short: 'c', of: ['sub'], help: 'end after N messages' },
-  lines: { of: ['pub'], help: 'publish each line of standard input as it comes' },
+  since: { value: 'TIME', of: ['history'], help: 'start time, such as 2h, 7d or 2026-05-01 14:30' },
+  until: { value: 'TIME', of: ['history'], help: 'end time (exclusive)' },
+  limit: { value: 'N', of: ['history'], help: 'print only the oldest N messages' },
+  last: { value: 'N', of: ['history'], help: 'print only the newest N messages' },
+  count: { value: 'N', short: 'c', of: ['sub'], help: 'exit after N messages' },
+  lines: { of: ['pub'], help: 'publish each line of standard input as it arrives' },
   ephemeral: { of: ['pub'], help: 'tell nodes not to store the message' },
   publish: { of: ['check'], help: 'publish a test message, receive it, and find it in the store' },
-  topic: { value: 'TOPIC', of: ['check'], help: 'the content topic to try' },
-  origin: { value: 'URL', of: ['check'], help: 'open the websocket as a page from there would' },
-  json: { help: 'print lines of JSON' },
+  topic: { value: 'TOPIC', of: ['check'], help: 'content topic to test' },
+  origin: { value: 'URL', of: ['check'], help: 'Origin header to send when opening the WebSocket' },
+  json: { help: 'print one JSON object per line' },
   verbose: { short: 'v', of: READERS, help: 'print time, topic and signer before each payload' },
-  quiet: { short: 'q', help: 'print no progress' },
-  timeout: { value: 'DURATION', help: 'end after this time, such as 30s' },
-  'key-file': { value: 'FILE', of: KEYED, help: 'the key of a room (or WAKU_LIGHT_KEY)' },
+  quiet: { short: 'q', help: 'suppress progress messages' },
+  timeout: { value: 'DURATION', help: 'exit after this long, such as 30s' },
+  'key-file': { value: 'FILE', of: KEYED, help: 'shared room key (env: WAKU_LIGHT_KEY)' },
   'passphrase-file': {
     value: 'FILE',
     of: KEYED,
-    help: 'the passphrase of a room (or WAKU_LIGHT_PASSPHRASE)'
+    help: 'shared room passphrase (env: WAKU_LIGHT_PASSPHRASE)'
   },
   'private-key-file': {
     value: 'FILE',
     of: KEYED,
-    help: 'your private key (or WAKU_LIGHT_PRIVATE_KEY)'
+    help: 'your private key (env: WAKU_LIGHT_PRIVATE_KEY)'
   },
   'public-key-file': {
     value: 'FILE',
     of: KEYED,
-    help: "the other person's public key (or WAKU_LIGHT_PUBLIC_KEY)"
+    help: "the other party's public key (env: WAKU_LIGHT_PUBLIC_KEY)"
   },
   'peer-key-file': {
     value: 'FILE',
-    help: 'keeps your peer id; created if missing (or WAKU_LIGHT_PEER_KEY)'
+    help: 'keep a stable peer id; created if missing (env: WAKU_LIGHT_PEER_KEY)'
   },
-  'cluster-id': { value: 'N', help: 'the cluster; by default the node says it' },
-  'shard-count': { value: 'N', help: 'the number of shards, if the node serves only some' },
-  shard: { value: 'N', help: 'the shard, for static sharding' },
-  'pubsub-topic': { value: 'TOPIC', help: 'the same as a pubsub topic, such as /waku/2/rs/42/0' },
-  network: { value: 'NAME', help: 'a public network, such as waku-network or logos-test' },
+  'cluster-id': { value: 'N', help: 'cluster id (default: the one the node reports)' },
+  'shard-count': {
+    value: 'N',
+    help: 'total number of shards, if the node serves only some of them'
+  },
+  shard: { value: 'N', help: 'shard to use, for static sharding' },
+  'pubsub-topic': {
+    value: 'TOPIC',
+    help: 'shard to use, as a pubsub topic such as /waku/2/rs/42/0'
+  },
+  network: { value: 'NAME', help: 'public network to use, such as waku-network or logos-test' },
   help: { short: 'h', help: 'print this help' },
   version: { help: 'print the version' }
 } as const satisfies Record<string, Flag>
@@ -120,13 +126,15 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     const { value: placeholder }: Flag = FLAGS[name]
     const { value = '' } = token
     if (placeholder === undefined ? token.value !== undefined : /^(--|-[a-z]$|$)/.test(value)) {
-      const problem = placeholder ? `needs a value: --${name} ${placeholder}` : 'takes no value'
+      const problem = placeholder
+        ? `needs a value: --${name} ${placeholder}`
+        : 'does not take a value'
       throw new UsageError(`${token.rawName} ${problem}`)
     }
     if (name === 'node') {
       nodes.push(value)
     } else if ((flags[name] ?? value) !== value) {
-      throw new UsageError(`${token.rawName} is given twice`)
+      throw new UsageError(`${token.rawName} was passed twice with different values`)
     }
     flags[name] = value
   }
@@ -136,13 +144,15 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   }
   const [word, ...operands] = positionals
   if (word !== undefined && !Object.hasOwn(COMMANDS, word)) {
-    throw new UsageError(`${word} is not a command; use check, pub, sub or history`)
+    throw new UsageError(`unknown command "${word}"; use check, pub, sub or history`)
   }
   const command = word as CommandName | undefined
   const known = listFlags(command).map(([name]) => name)
   const foreign = Object.keys(flags).find((name) => !known.includes(name))
   if (command !== undefined && foreign !== undefined) {
-    throw new UsageError(`--${foreign} is not a flag of ${command}; see ${command} --help`)
+    throw new UsageError(
+      `${command} does not accept --${foreign}; run "waku-light ${command} --help"`
+    )
   }
   return { command, operands, flags, nodes }
 }
@@ -176,7 +186,7 @@ function assertPlainDashes(args: readonly string[]): void {
   for (const argument of args.includes('--') ? args.slice(0, args.indexOf('--')) : args) {
     const [typed, name = ''] = /^[–—]-?([a-z-]+)(?==|$)/.exec(argument) ?? []
     if (Object.hasOwn(FLAGS, name)) {
-      throw new UsageError(`${typed} is not a flag; did you mean --${name}?`)
+      throw new UsageError(`${typed} starts with a typographic dash; did you mean --${name}?`)
     }
   }
 }
@@ -187,14 +197,14 @@ function toFlagName(name: string, rawName: string): FlagName {
   }
   if (Object.hasOwn(FLAGS, `${name}-file`)) {
     throw new UsageError(
-      `${rawName} is not a flag, because other users can see arguments; use --${name}-file`
+      `${rawName} is not supported, because other users can see command-line arguments; use --${name}-file`
     )
   }
   const similar = Object.keys(FLAGS).find((known) => known.startsWith(name.slice(0, 4)))
   const advice = rawName.startsWith('--')
     ? similar && `did you mean --${similar}?`
     : 'put -- before a payload that starts with a dash'
-  throw new UsageError(`${rawName} is not a flag; ${advice ?? 'see --help'}`)
+  throw new UsageError(`unknown flag ${rawName}; ${advice ?? 'see --help'}`)
 }
 
 /** Reads a flag as a whole number. Returns undefined if it was not given. */

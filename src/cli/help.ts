@@ -8,43 +8,43 @@ const EXAMPLES: Readonly<Record<CommandName, string>> = {
 }
 
 const KEY_NOTES = [
-  'A key is the text that formatKey writes. In a room, your private key signs what you send.',
-  'Alone, a private key reads what was encrypted for you, and a public key encrypts for its owner.'
+  'Keys use the text format of formatKey(). In a room, your private key signs the messages you send.',
+  'On its own, a private key decrypts messages sent to you, and a public key encrypts for its owner.'
 ]
 
 const READER_NOTES = [
   ...KEY_NOTES,
   'Messages that cannot be decrypted are reported on standard error.',
-  'A message that a channel has sent again is printed again.',
+  'If a channel resends a message, it is printed again.',
   '',
-  'Fields of --json:',
-  '  hash, contentTopic, pubsubTopic, version, ephemeral  as in the message; the hash in hex',
-  '  timestamp, time                nanoseconds as text, and the same in ISO 8601',
-  '  payload, meta, rateLimitProof  the bytes on the network, in base64',
+  'Fields in --json output:',
+  '  hash, contentTopic, pubsubTopic, version, ephemeral  as in the message (the hash is in hex)',
+  '  timestamp, time                Unix nanoseconds as a string, and the same time in ISO 8601',
+  '  payload, meta, rateLimitProof  the bytes as transmitted, in base64',
   '  text                           the content, if it is UTF-8',
-  "  decrypted, signer, writtenAt   with a key: the content in base64, the author's key, the time",
+  "  decrypted, signer, writtenAt   with a key: plaintext in base64, author's key, time of writing",
   '  error                          with a key: why the message could not be decrypted'
 ]
 
 const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
   check: ['The default topic is /waku-light/1/check/plain.'],
   pub: [
-    'A message can have 149 KiB, unless the network allows more.',
-    '--lines skips empty lines, and removes line ends and byte order marks. It converts UTF-16 that',
-    'starts with such a mark to UTF-8. With --json, each result has the number of its line.',
+    'A message can be up to 149 KiB, unless the network allows more.',
+    '--lines skips empty lines and strips line endings and byte order marks (BOMs). UTF-16 input that',
+    'starts with a BOM is converted to UTF-8. With --json, each result includes its line number.',
     ...KEY_NOTES
   ],
   sub: [
-    'If the reader of the output falls 100 MB behind, sub prints what it has and fails.',
-    'After the reader has gone, as with | head, sub ends at the next message.',
-    '--count leaves out messages that cannot be decrypted.',
+    'If the program reading the output falls 100 MB behind, sub prints its backlog and fails.',
+    'If the output is closed (by | head, for example), sub exits when the next message arrives.',
+    'Messages that cannot be decrypted do not count towards --count.',
     ...READER_NOTES
   ],
   history: [
-    'A TIME is a duration, Unix time, or a date that starts with the year. A date is in local time,',
-    'unless it ends with a zone such as Z, UTC or +02:00.',
-    "history reads all nodes that you name, but only one from a public network's list.",
-    'It fails if it cannot read to the end, or can decrypt none of the messages.',
+    'TIME is a duration (that long ago), a Unix timestamp, or a date that starts with the year.',
+    'Dates are in local time unless they end with a time zone such as Z, UTC or +02:00.',
+    "history queries every node you specify, but only one node from a public network's list.",
+    'It fails if it cannot read to the end, or if none of the messages can be decrypted.',
     ...READER_NOTES
   ]
 }
@@ -62,14 +62,14 @@ export function formatHelp(command: CommandName | undefined): string[] {
       names.map((name) => [`waku-light ${name} ${COMMANDS[name][0]}`, COMMANDS[name][1]])
     ),
     '',
-    command === undefined ? 'Flags (waku-light COMMAND --help lists more):' : 'Flags:',
+    command === undefined ? 'Flags (run "waku-light COMMAND --help" for more):' : 'Flags:',
     ...formatTable(flags),
     ...(command === undefined ? [] : ['', ...NOTES[command]]),
     '',
     'Examples:',
     ...names.map((name) => `  waku-light ${EXAMPLES[name]}`),
     '',
-    'Exit codes: 0 done, 1 failed, 2 wrong usage, 3 outcome unknown, 130 Ctrl-C'
+    'Exit codes: 0 success, 1 failure, 2 usage error, 3 outcome unknown, 130 Ctrl-C'
   ]
 }
 

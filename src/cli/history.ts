@@ -41,7 +41,9 @@ export async function history(context: Context): Promise<number> {
   const target = await readTarget(context, contentTopics)
   const timeOfDay = contentTopics.find((topic) => /^\d\d?:\d\d/.test(topic))
   if (timeOfDay !== undefined && (range.timeStart ?? range.timeEnd) !== undefined) {
-    terminal.warn(`${timeOfDay} is taken as a topic; if it is part of a time, put that in quotes`)
+    terminal.warn(
+      `${timeOfDay} was treated as a topic; if it is part of a time, put the whole time in quotes`
+    )
   }
   const printer = new Printer(context, await readCipher(context, contentTopics), MAX_WARNINGS)
   return await withConnection(context, target, async ({ node, network }) => {
@@ -72,9 +74,9 @@ export async function history(context: Context): Promise<number> {
       }
       const advice =
         newest !== undefined
-          ? `. Continue with --since ${newest}, which repeats the messages of that instant`
+          ? `. Continue with --since ${newest} (messages with exactly that timestamp will be repeated)`
           : isRefusal(error) && contentTopics.length === 0
-            ? '. Name a content topic'
+            ? '. Specify a content topic'
             : ''
       throw new Error(
         `the history is incomplete after ${count} message${count === 1 ? '' : 's'}: ${describeError(error)}${advice}`
@@ -126,8 +128,8 @@ class Reader {
   }
 
   get progress(): string {
-    const reached = this.#reached === undefined ? '' : `, now at ${formatTime(this.#reached)}`
-    return `${this.#count} messages so far${reached}`
+    const reached = this.#reached === undefined ? '' : `, reached ${formatTime(this.#reached)}`
+    return `${this.#count} message${this.#count === 1 ? '' : 's'} so far${reached}`
   }
 
   /** Yields at most `limit` messages, in the order of the direction. Requests a page only when the one before was taken. */
@@ -208,22 +210,26 @@ function summarize(
 ): number {
   const count = readCount + undecryptedCount
   if (undecryptedCount > 0) {
-    terminal.warn(`${undecryptedCount} of ${count} messages could not be decrypted`)
+    terminal.warn(
+      `${undecryptedCount} of ${count} message${count === 1 ? '' : 's'} could not be decrypted`
+    )
   }
   for (const [name, error] of dropped) {
-    terminal.warn(`messages may be missing, because ${name} failed: ${describeError(error)}`)
+    terminal.warn(`messages may be missing because ${name} failed: ${describeError(error)}`)
   }
   if (damagedCount > 0) {
-    terminal.warn(`the history is incomplete: ${damagedCount} of the node's entries were damaged`)
+    terminal.warn(
+      `the history is incomplete: the node returned ${damagedCount} corrupt ${damagedCount === 1 ? 'entry' : 'entries'}`
+    )
   } else if (unverifiable?.protocol === STORE_QUERY_3.protocol) {
     terminal.warn(
       dropped.size > 0
-        ? 'the history may be incomplete, because the first node that serves its shard has not confirmed it'
-        : 'the history may be incomplete, because the nodes do not say that they serve all its shards'
+        ? 'the history may be incomplete because it could not be confirmed with the first node that serves the shard'
+        : 'the history may be incomplete because the nodes do not report serving all of the queried shards'
     )
   } else if (unverifiable !== undefined) {
     terminal.warn(
-      `the node sent no ${count === 0 ? 'messages' : 'more'}, but its old store protocol answers in the same way if it fails`
+      `the node returned no ${count === 0 ? '' : 'more '}messages, but it uses an old store protocol in which a failure looks the same as an empty result`
     )
   } else if (count === 0) {
     terminal.note(`no messages${search}`)

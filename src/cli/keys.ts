@@ -51,18 +51,20 @@ export async function readCipher(
   const passphrase = await readSecret(context, 'passphrase')
   if ([key, passphrase, publicKey].filter(Boolean).length > 1) {
     throw new UsageError(
-      'give only one of --key-file, --passphrase-file and --public-key-file, or of their variables'
+      'pass only one of --key-file, --passphrase-file and --public-key-file (or their environment variables)'
     )
   }
   const openRoom = (roomKey: Uint8Array): Codec<Uint8Array> =>
     encrypted(BYTES, { key: roomKey, ...(privateKey && { signingKey: privateKey }) })
   if (passphrase !== undefined) {
     if (contentTopics.length === 0) {
-      throw new UsageError(`${passphrase.source} needs a topic, because the key depends on it`)
+      throw new UsageError(
+        `${passphrase.source} requires a topic, because the key is derived from the passphrase and the topic`
+      )
     }
     // Decoding has replaced the bytes, so this passphrase would give the key of another room.
     if (passphrase.text.includes('\ufffd')) {
-      throw new UsageError(`${passphrase.source} is not UTF-8; save it in that encoding`)
+      throw new UsageError(`${passphrase.source} is not valid UTF-8; save the passphrase as UTF-8`)
     }
     const rooms = new Map<string, Codec<Uint8Array>>()
     for (const topic of contentTopics) {
@@ -115,8 +117,8 @@ function openMailbox(
   if (isWriting ? publicKey === undefined : privateKey === undefined) {
     throw new UsageError(
       isWriting
-        ? 'a private key only signs; add --key-file or --public-key-file to encrypt'
-        : 'a public key cannot decrypt; add --private-key-file'
+        ? 'a private key can only sign messages; add --key-file or --public-key-file to encrypt'
+        : 'a public key cannot decrypt messages; add --private-key-file'
     )
   }
   return {
@@ -189,11 +191,11 @@ async function readText(
   const bytes = await readStream(createReadStream(path), MAX_FILE_BYTES, signal).catch(
     ({ code }: NodeJS.ErrnoException) => {
       signal.throwIfAborted()
-      throw new UsageError(`${source} must name a file that can be read (${code})`)
+      throw new UsageError(`cannot read the file passed to ${source} (${code})`)
     }
   )
   if (bytes === undefined) {
-    throw new UsageError(`${source} is too large: it has more than ${MAX_FILE_BYTES} bytes`)
+    throw new UsageError(`${source} is too large (the limit is ${MAX_FILE_BYTES} bytes)`)
   }
   return isUtf8(bytes) ? [decodeText(bytes), new TextDecoder().decode(bytes)] : [decodeText(bytes)]
 }

@@ -82,17 +82,19 @@ function watch(
       terminal.note(`listening on ${contentTopic} (${pubsubTopic})`)
     } else if (status !== before?.status) {
       const problem =
-        before?.status === 'live' ? `no node pushes ${contentTopic}` : `cannot poll ${contentTopic}`
+        before?.status === 'live'
+          ? `lost the subscription to ${contentTopic}`
+          : `cannot poll the store for ${contentTopic}`
       const texts = {
         live: `listening again on ${contentTopic}`,
         polling: `listening on ${contentTopic} by polling the store${reason}`,
-        offline: `${problem} now; trying again${reason}`
+        offline: `${problem} (will retry)${reason}`
       }
       terminal.warn(texts[status])
     }
     if (status === 'live' && error && (!before || (before.status === 'live' && !before.error))) {
       terminal.warn(
-        `messages that are sent during an outage may be missed, because the store cannot be read${reason}`
+        `messages sent during an outage may be missed because the store cannot be read${reason}`
       )
     }
   }

@@ -43,7 +43,7 @@ export async function main(args: readonly string[]): Promise<never> {
 function openStdin(): NodeJS.ReadStream {
   // Node would read it as empty.
   if (fstatSync(0).isDirectory()) {
-    throw new UsageError('standard input is a folder')
+    throw new UsageError('standard input is a directory')
   }
   return process.stdin
 }

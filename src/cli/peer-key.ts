@@ -21,7 +21,9 @@ export async function readPeerKey(context: Context): Promise<PrivateKey | undefi
     const { privateKey } = await loadKeyFile(path).catch((error: unknown) => {
       throw new UsageError(`--peer-key-file: ${describeError(error)}`)
     })
-    context.terminal.warn('--peer-key-file did not exist, and now has a new key')
+    context.terminal.warn(
+      'the file passed to --peer-key-file did not exist, so it was created with a new key'
+    )
     return privateKeyFromRaw(privateKey)
   }
   const key = await readKey(context, 'peer-key')

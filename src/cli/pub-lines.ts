@@ -80,7 +80,7 @@ async function publishLine(
   const { patienceMs = PATIENCE_MS } = environment
   const toFailure = (error: unknown): PushResult => ({ status: 'failed', attempts: [], error })
   if (bytes === undefined) {
-    const error = new Error(`the line exceeds the limit of ${maxBytes} bytes for a message`)
+    const error = new Error(`the line exceeds the message size limit of ${maxBytes} bytes`)
     return { result: toFailure(error), hasGivenUp: false }
   }
   const startedAtMs = monotonicNow()
@@ -104,7 +104,7 @@ async function publishLine(
         return false
       }
       if (pauses === 0) {
-        terminal.warn(`line ${number}: trying again: ${(await explainPush(node, latest)).problem}`)
+        terminal.warn(`line ${number}: will retry: ${(await explainPush(node, latest)).problem}`)
       }
       const pauseMs = Math.min(MIN_PAUSE_MS * 2 ** pauses++, MAX_PAUSE_MS)
       await delay(pauseMs, signal).catch(() => undefined)

@@ -23,11 +23,13 @@ export async function pub(context: Context): Promise<number> {
   const { line, environment, terminal, signal } = context
   const [contentTopic, argument = '-', ...rest] = line.operands
   if (contentTopic === undefined || rest.length > 0) {
-    throw new UsageError('pub takes a topic and one payload; put a payload with spaces in quotes')
+    throw new UsageError(
+      'pub takes a topic and one payload; quote the payload if it contains spaces'
+    )
   }
   if (line.flags.lines !== undefined && argument !== '-') {
     throw new UsageError(
-      '--lines reads standard input, and takes no payload; for a file, use < FILE'
+      '--lines reads standard input and does not take a payload argument; to publish a file, use < FILE'
     )
   }
   const target = await readTarget(context, [contentTopic])
@@ -50,7 +52,7 @@ export async function pub(context: Context): Promise<number> {
     return await withConnection(context, target, async ({ node, network }) => {
       const pubsubTopic = findPubsubTopic(target, network, contentTopic)
       if (stdin.isTTY) {
-        terminal.note('type one message on each line, and end with Ctrl-D')
+        terminal.note('type one message per line, then press Ctrl-D to finish')
       }
       const init = { node, stdin, contentTopic, pubsubTopic, maxBytes, encode }
       return await publishLines(context, init)
@@ -83,19 +85,23 @@ async function readPayload(
   if (argument !== '-') {
     // Node has already replaced the bytes that are not UTF-8.
     if (argument.includes('\ufffd')) {
-      throw new UsageError('the payload is not UTF-8, or holds U+FFFD; pass it on standard input')
+      throw new UsageError(
+        'the payload is not valid UTF-8 or contains U+FFFD; pass it on standard input instead'
+      )
     }
     return new TextEncoder().encode(argument)
   }
   const stdin = environment.openStdin()
   if (stdin.isTTY) {
-    terminal.note('type the payload, and end it with Ctrl-D')
+    terminal.note('type the payload, then press Ctrl-D to finish')
   } else {
-    terminal.showProgress(() => 'waiting for the end of standard input; --lines would not wait')
+    terminal.showProgress(
+      () => 'waiting for the end of standard input; use --lines to publish each line as it arrives'
+    )
   }
   const payload = await readStream(stdin, maxBytes, signal)
   if (payload === undefined) {
-    throw new Error(`standard input exceeds the limit of ${maxBytes} bytes for a message`)
+    throw new Error(`standard input exceeds the message size limit of ${maxBytes} bytes`)
   }
   return payload
 }

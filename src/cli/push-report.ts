@@ -27,14 +27,14 @@ export async function explainPush(node: LightNode, result: PushResult): Promise<
   const advice =
     last?.reason === 'not-relayed' ? adviseOnRelay(await isOurNode(node, last.peerId)) : hint
   const reason: unknown =
-    error ?? last?.error ?? last?.statusDesc ?? last?.reason ?? 'no node was asked'
+    error ?? last?.error ?? last?.statusDesc ?? last?.reason ?? 'no node was contacted'
   return { ...result, problem: `${describeError(reason)}${advice ? ` (${advice})` : ''}` }
 }
 
 function adviseOnRelay(isOurs: boolean): string {
   return isOurs
     ? 'the node has no relay peer on this shard; connect it to one, or start a single node with --standalone'
-    : 'the node has no relay peer on this shard, or knew the message already; connect it to one, or use another node'
+    : 'the node has no relay peer on this shard, or had already seen the message; connect it to a relay peer or use another node'
 }
 
 async function isOurNode({ streamHost }: LightNode, peerId: string): Promise<boolean> {
@@ -66,8 +66,8 @@ export async function reportPush(
   if (problem !== undefined) {
     const outcome =
       status === 'failed'
-        ? 'the message is not published'
-        : 'the message may or may not be published'
+        ? 'the message was not published'
+        : 'the message may or may not have been published'
     warn(`${status}: ${outcome}: ${problem}`)
   } else if (error !== undefined) {
     warn(describeError(error))

@@ -48,14 +48,14 @@ async function dispatch(
     return EXIT.ok
   }
   if (command === undefined) {
-    throw new UsageError('name a command: check, pub, sub or history; see --help')
+    throw new UsageError('specify a command (check, pub, sub or history); see --help')
   }
   terminal.isQuiet = flags.quiet !== undefined
   const timeoutMs = readTimeout(line)
   const start = await LOADERS[command]()
   const deadline = new AbortController()
   const cancel = after(timeoutMs ?? Infinity, () =>
-    deadline.abort(new Error(`--timeout ${flags.timeout} has passed`))
+    deadline.abort(new Error(`--timeout ${flags.timeout} expired`))
   )
   try {
     const signal = AbortSignal.any([environment.signal, deadline.signal])
@@ -71,7 +71,7 @@ function readTimeout({ flags: { timeout } }: CommandLine): number | undefined {
   }
   const ms = parseDuration(timeout) ?? 0
   if (ms < 1 || ms > MAX_TIMEOUT_MS) {
-    throw new UsageError(`--timeout must be a duration such as 30s, at most 24d, not "${timeout}"`)
+    throw new UsageError(`--timeout must be a duration such as 30s (at most 24d), not "${timeout}"`)
   }
   return ms
 }

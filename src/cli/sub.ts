@@ -52,7 +52,9 @@ export async function sub(context: Context): Promise<number> {
           backlogBytes += weigh([message])
           wake()
           if (backlogBytes > maxBacklogBytes) {
-            fail('the output is read too slowly, so new messages are missed; "history" prints them')
+            fail(
+              'stopped listening because the output is being read too slowly; run "waku-light history" to get the missed messages'
+            )
           }
         },
         onListening: () => terminal.showProgress(),
@@ -81,7 +83,7 @@ export async function sub(context: Context): Promise<number> {
       }
       if (count < Infinity) {
         throw new Error(
-          `${describeError(signal.reason)} after ${printer.readCount} of ${count} messages`
+          `${describeError(signal.reason)} after ${printer.readCount} of ${count} message${count === 1 ? '' : 's'}`
         )
       }
       if (!isListening()) {

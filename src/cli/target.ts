@@ -76,7 +76,7 @@ export async function readTarget(
     ? await parseAddresses('WAKU_LIGHT_NODE', fromEnvironment ? [fromEnvironment] : [])
     : await parseAddresses(given === line.nodes ? '--node' : 'the address', given)
   if (addresses.length === 0 && network?.discovery === undefined) {
-    throw new UsageError('name a node with --node ADDRESS, or set WAKU_LIGHT_NODE')
+    throw new UsageError('specify a node with --node ADDRESS, or set WAKU_LIGHT_NODE')
   }
   return {
     addresses,
@@ -99,13 +99,13 @@ function readNetwork(line: CommandLine, shard: number | undefined): Network | un
   if (pubsubTopic !== undefined) {
     const stated = parsePubsubTopic(pubsubTopic)?.clusterId ?? clusterId ?? 0
     if (stated !== (clusterId ?? stated)) {
-      throw new UsageError(`--pubsub-topic is in cluster ${stated}, not in cluster ${clusterId}`)
+      throw new UsageError(`--pubsub-topic is in cluster ${stated}, not cluster ${clusterId}`)
     }
     return preset ?? { clusterId: stated, pubsubTopics: [pubsubTopic] }
   }
   if (preset !== undefined || clusterId === undefined) {
     if (shardCount !== undefined) {
-      throw new UsageError('--shard-count needs --cluster-id')
+      throw new UsageError('--shard-count requires --cluster-id')
     }
     return preset
   }
@@ -130,7 +130,9 @@ const IDLE_HOST: DialingLibp2p = {
 async function parseAddresses(source: string, serviceNodes: readonly string[]): Promise<string[]> {
   // A shell splits an unquoted list at its spaces, so the words of a comment would count as addresses.
   if (serviceNodes.some((text) => /^(#|\/\/|\/\*)[^\s/]*$/.test(text))) {
-    throw new UsageError(`${source} is the start of a comment. Put quotes around the whole list`)
+    throw new UsageError(
+      `${source} looks like the start of a comment. Put quotes around the whole list`
+    )
   }
   const parser = await createServicePeers(IDLE_HOST, { serviceNodes, allowPrivateAddresses: true })
   const { peers } = parser
@@ -139,7 +141,7 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   if (unusable !== undefined) {
     const [problem] = unusable.error?.message.split(TRY_URL) ?? []
     throw new UsageError(
-      `${source} ${problem}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a websocket`
+      `${source} ${problem}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a WebSocket`
     )
   }
   return peers.flatMap(({ multiaddrs }) => multiaddrs)
@@ -166,7 +168,7 @@ export function findPubsubTopic(
   const chosen = chosenPubsubTopic(target, network)
   if (chosen === undefined && 'pubsubTopics' in network && network.pubsubTopics.length > 1) {
     throw new UsageError(
-      `choose a shard with --shard, or give --cluster-id and --shard-count; the node serves ${network.pubsubTopics.join(', ')}`
+      `choose a shard with --shard, or pass --cluster-id and --shard-count; the node serves ${network.pubsubTopics.join(', ')}`
     )
   }
   return chosen ?? toPubsubTopic(contentTopic, network)

@@ -52,7 +52,7 @@ export function parseTime(flag: string, given: string, nowMs: number): bigint {
   }
   if ('unknownZone' in parsed) {
     throw new UsageError(
-      `${flag} has the zone ${parsed.unknownZone.toUpperCase()}, and the command cannot tell its offset on that day; leave it out for local time, or write an offset such as +02:00`
+      `cannot determine the UTC offset of ${parsed.unknownZone.toUpperCase()} for the date in ${flag}; omit the time zone to use local time, or use an offset such as +02:00`
     )
   }
   return clamp(parsed.time)

@@ -97,18 +97,18 @@ function judge({ statuses }: Steps, { flags }: CommandLine): [exitCode: number, 
   const failed = [...statuses].find(([, status]) => status === 'failed')
   const all = [...statuses.values()]
   if (failed !== undefined) {
-    return [EXIT.failed, `The step "${failed[0]}" failed.`]
+    return [EXIT.failed, `The "${failed[0]}" step failed.`]
   }
   if (all.includes('refused')) {
     return hasPublished || flags.topic !== undefined
-      ? [EXIT.unknown, 'The node is up, but its restrictions did not allow the whole test.']
-      : [EXIT.ok, 'The node is up, and restricts who may use it.']
+      ? [EXIT.unknown, 'The node is up, but its access restrictions prevented a full test.']
+      : [EXIT.ok, 'The node is up, but access to it is restricted.']
   }
-  const limits = all.includes('warn') ? ', with the limits above' : ''
+  const limits = all.includes('warn') ? ', with the limitations noted above' : ''
   return [
     EXIT.ok,
     hasPublished
       ? `The node works${limits}.`
-      : `The node answers${limits}. Publishing, receiving and storing were not tried: --publish does that.`
+      : `The node is responding${limits}. Pass --publish to also test publishing, receiving and storing.`
   ]
 }

@@ -34,7 +34,7 @@ const NEEDED: ReadonlyMap<Service, string> = new Map([
 ])
 
 const GIVE_NETWORK =
-  'Give --cluster-id, and --shard or --shard-count. Apps need the option "network" for this node.'
+  'Pass --cluster-id with either --shard or --shard-count. Apps must set the network option to use this node.'
 
 /** Checks handshake, cluster, shards and services. */
 export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> {
@@ -44,7 +44,7 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
   let pubsubTopic = ''
   let services: readonly Service[] = []
   const noLibp2p =
-    'The address opens, but no node completes the handshake. See the log of the node, and where a proxy forwards to.'
+    "The connection opened, but the handshake did not complete. Check the node's log and, if there is a proxy, where it forwards to."
   await steps.run('handshake', noLibp2p, async (signal) => {
     const { peerId } = await node.dial(check.address, { signal }).catch(async (error: unknown) => {
       const mismatch = listCauses(error).find((cause) =>
@@ -62,8 +62,8 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     })
     if (peerId !== (check.expectedPeerId ?? peerId)) {
       throw new Fault(
-        `the node has the peer id ${peerId}, not ${check.expectedPeerId}`,
-        'If this is your node, correct the address. A node without a key file gets a new peer id at each start.'
+        `the node's peer id is ${peerId}, not ${check.expectedPeerId}`,
+        'If this is your node, correct the address. A node without a key file gets a new peer id every time it starts.'
       )
     }
     return `the peer id is ${peerId}`
@@ -75,12 +75,12 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     const clusterId = statedClusterId ?? network.clusterId
     if (clusterId !== (target.clusterId ?? clusterId)) {
       throw new Fault(
-        `the node is in cluster ${clusterId}, not in cluster ${target.clusterId}`,
-        `Use --cluster-id ${clusterId}, or a node of the other cluster.`
+        `the node is in cluster ${clusterId}, not cluster ${target.clusterId}`,
+        `Pass --cluster-id ${clusterId}, or use a node in cluster ${target.clusterId}.`
       )
     }
     return listShards(node) === undefined
-      ? { status: 'warn', detail: `the node does not state it; assuming ${clusterId}` }
+      ? { status: 'warn', detail: `the node does not report its cluster; assuming ${clusterId}` }
       : String(clusterId)
   })
   await steps.run('shards', GIVE_NETWORK, async () => {
@@ -93,14 +93,17 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     pubsubTopic =
       wanted ?? served[0] ?? findPubsubTopic(target, network, '/waku-light/1/check/plain')
     if (shards.length === 0) {
-      return { status: 'warn', detail: `the node states none; trying ${pubsubTopic}` }
+      return {
+        status: 'warn',
+        detail: `the node does not report any shards; trying ${pubsubTopic}`
+      }
     }
     if (!served.includes(pubsubTopic)) {
       const ifOwn =
-        target.network === undefined ? ` If the network has other shards: ${GIVE_NETWORK}` : ''
+        target.network === undefined ? ` The network may have other shards. ${GIVE_NETWORK}` : ''
       throw new Fault(
-        `the node serves ${shards.join(', ')}, but not ${pubsubTopic}`,
-        `Use a node that serves this shard, or add the shard to this one.${ifOwn}`
+        `the node serves ${formatShards(shards)}, but not ${pubsubTopic}`,
+        `Use a node that serves this shard, or add the shard to this node.${ifOwn}`
       )
     }
     // Without a flag for the shard, `pub` and apps take it from the network, whatever the node serves.
@@ -108,13 +111,13 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     const unserved = used.filter((shard) => !shards.includes(shard))
     if (unserved.length === used.length) {
       throw new Fault(
-        `the node serves ${shards.join(', ')}, but clients use ${used.join(', ')} in cluster ${network.clusterId}`,
-        `${GIVE_NETWORK} If it is your own network, choose a cluster id that no public one has.`
+        `the node serves ${formatShards(shards)}, but clients use ${formatShards(used)} in cluster ${network.clusterId}`,
+        `${GIVE_NETWORK} If it is your own network, choose a cluster id that no public network uses.`
       )
     }
     const detail = `${shards.join(', ')}${check.topic === undefined ? '' : `; ${check.topic} is on ${pubsubTopic}`}`
     if (unserved.length > 0 && target.network === undefined) {
-      const advice = `Clients also use ${unserved.join(', ')} in cluster ${network.clusterId}. Topics on those shards need another node.`
+      const advice = `Clients also use ${formatShards(unserved)} in cluster ${network.clusterId}. Topics on ${unserved.length === 1 ? 'that shard' : 'those shards'} need another node.`
       return { status: 'ok', detail, advice }
     }
     if (wanted === undefined && 'pubsubTopics' in network && network.pubsubTopics.length > 1) {
@@ -126,17 +129,17 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
       (target.network ?? target.shard) === undefined &&
       'shards' in network &&
       network.shards.join() === shards.join()
-    const advice = `Clients assume that the network has ${shards.length} ${shards.length === 1 ? 'shard' : 'shards'}. If it has more, give --cluster-id and --shard-count, and give apps the option "network".`
+    const advice = `Clients assume that the network has ${shards.length} ${shards.length === 1 ? 'shard' : 'shards'}. If it has more, pass --cluster-id and --shard-count, and set the network option in your apps.`
     return isGuess ? { status: 'ok', detail, advice } : detail
   })
   await steps.run(
     'services',
-    'Turn on light push, filter and store at the node, or use another one.',
+    'Enable light push, filter and store on the node, or use another node.',
     async (signal) => {
       services = await waitForServices(node, signal)
       const missing = [...NEEDED].filter(([service]) => !services.includes(service))
       if (missing.length === NEEDED.size) {
-        throw new Error('the node offers neither light push, nor filter, nor store')
+        throw new Error('the node does not offer light push, filter or store')
       }
       return missing.length === 0
         ? services.join(', ')
@@ -148,6 +151,10 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     }
   )
   return { services, pubsubTopic }
+}
+
+function formatShards(shards: readonly number[]): string {
+  return `${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')}`
 }
 
 function listShards(node: LightNode): readonly number[] | undefined {

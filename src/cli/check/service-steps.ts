@@ -20,7 +20,7 @@ export interface ServiceCheck extends Offer {
 }
 
 const DEFAULT_TOPIC = '/waku-light/1/check/plain'
-const SEE_LOG = 'See the log of the node.'
+const SEE_LOG = "Check the node's log."
 const POLL_MS = 250
 
 /** Asks the store and the filter. If it may, it also publishes a message, and looks for it in both. */
@@ -47,14 +47,14 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       store
         // With its own limit, the query ends with the node's answer instead of waiting out a 429.
         .last(criteria, 1, { signal, timeoutMs: STEP_MS - 2_000 })
-        .then(() => `answers a query for ${contentTopic}`, orRefused)
+        .then(() => `answered a query for ${contentTopic}`, orRefused)
     )
   }
   if (services.includes('filter')) {
     await steps.run('filter', SEE_LOG, (signal) =>
       new FilterClient(node)
         .subscribe(criteria, onMessage, { signal })
-        .then(() => `accepts a subscription to ${contentTopic}`, orRefused)
+        .then(() => `accepted a subscription to ${contentTopic}`, orRefused)
     )
   }
   if (!check.mayPublish) {
@@ -73,7 +73,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
     if (result.status !== 'published') {
       throw new Fault(`${result.status}: ${problem}`, adviseOnStatus(result.attempts.at(-1) ?? {}))
     }
-    return `a test message is published on ${contentTopic}`
+    return `published a test message on ${contentTopic}`
   })
   if (result?.status !== 'published') {
     return
@@ -81,19 +81,19 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
   if (steps.statuses.get('filter') === 'ok') {
     await steps.run(
       'received',
-      `The filter does not push the message. ${SEE_LOG}`,
+      `The filter subscription did not deliver the test message. ${SEE_LOG}`,
       async (signal) => {
         while (!isReceived) {
           await delay(POLL_MS / 10, signal)
         }
-        return 'the filter pushed it'
+        return 'the filter subscription delivered the test message'
       }
     )
   }
   if (steps.statuses.get('store') === 'ok') {
     const { timestamp = 0n } = result
     const instant = { ...criteria, timeStart: timestamp, timeEnd: timestamp + 1n }
-    const notStored = `The store does not have the message. Check that both clocks are right, and that the node's disk is not full. ${SEE_LOG}`
+    const notStored = `The store does not have the test message. Make sure that this machine's clock and the node's are correct, and that the node's disk is not full. ${SEE_LOG}`
     await steps.run('stored', notStored, async (signal) => {
       if (hasErrorCode(result?.error, 'ERR_NOT_STORED')) {
         throw result.error
@@ -101,19 +101,21 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       while (!(await store.last(instant, 100, { signal })).some(isOurs)) {
         await delay(POLL_MS, signal)
       }
-      return 'the store has it'
+      return 'the store has the test message'
     })
   }
 }
 
 function adviseOnRestriction({ topic, peerId }: ServiceCheck): string {
   const forTopic =
-    topic === undefined ? 'Name a topic of its app with --topic.' : 'It must allow this topic.'
+    topic === undefined
+      ? 'Use --topic to specify a topic that it allows.'
+      : 'Make sure that it allows this topic.'
   const forClient =
     peerId === undefined
-      ? 'add --peer-key-file FILE to get a peer id that stays, and admit that'
-      : `admit the peer id ${peerId}`
-  return `The node is restricted. ${forTopic} If it admits only its users, ${forClient}.`
+      ? 'pass --peer-key-file FILE to get a stable peer id, then allow that id on the node'
+      : `allow the peer id ${peerId} on the node`
+  return `The node is restricted. ${forTopic} If it only accepts known clients, ${forClient}.`
 }
 
 /** Advises on an answer other than 403. */
@@ -122,10 +124,10 @@ function adviseOnStatus({
   statusDesc = ''
 }: Pick<PushOutcome, 'statusCode' | 'statusDesc'>): string {
   if (/disk (is )?full|no space left/i.test(statusDesc)) {
-    return "Free space on the node's disk, or lower its retention."
+    return "Free up space on the node's disk, or reduce its retention."
   }
   if (statusDesc.includes('check permissions')) {
-    return `The node's authorize function throws. ${SEE_LOG} If it refuses strangers that way, admit the peer id of --peer-key-file.`
+    return `The node's authorize function threw an error. ${SEE_LOG} If that is how it rejects unknown clients, pass --peer-key-file and allow that peer id.`
   }
   if (statusCode === 429) {
     return "Try again later, or raise the node's rate limits or budgets."

@@ -55,10 +55,10 @@ export class Steps {
     const { terminal, line, environment } = this.#context
     const deadline = new AbortController()
     const cancel = after(STEP_MS, () =>
-      deadline.abort(new Error(`no answer within ${STEP_MS / 1_000} s`))
+      deadline.abort(new Error(`timed out after ${STEP_MS / 1_000} s`))
     )
     const signal = AbortSignal.any([this.#context.signal, deadline.signal])
-    terminal.showProgress(() => `waiting for the step "${step}"`)
+    terminal.showProgress(() => `waiting for the "${step}" step`)
     const startedAtMs = monotonicNow()
     let finding: Finding
     try {

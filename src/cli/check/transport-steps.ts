@@ -17,14 +17,14 @@ import {
 } from './probes.ts'
 import { Fault, type Steps } from './steps.ts'
 
-const FIREWALL = 'Check the host and the port, and that no firewall drops the connection.'
+const FIREWALL = 'Check the host and the port, and that no firewall is blocking the connection.'
 const OTHER_PORT = "Use the port of the node's /ws or /wss address."
 const UPGRADE =
-  'Check the path and the port. A proxy must pass on the headers Upgrade and Connection, with HTTP/1.1.'
+  'Check the path and the port. A proxy must use HTTP/1.1 and forward the Upgrade and Connection headers.'
 
 const LIMITS =
-  '--max-connections or --max-connections-per-address, and behind a proxy, set --trusted-proxy'
-const FULL = `If the address is right, the node is full: raise ${LIMITS}.`
+  '--max-connections or --max-connections-per-address (and set --trusted-proxy if it is behind a proxy)'
+const FULL = `If the address is right, the node is at its connection limit; raise ${LIMITS}.`
 
 /** Repeats the last of the checks. Throws a {@link Fault} if it fails now. */
 export type Probe = (signal: AbortSignal) => Promise<unknown>
@@ -49,9 +49,9 @@ export async function checkTransport(
       }
       const aborted = once(signal, 'abort').then(() => Promise.reject(signal.reason))
       ips = await Promise.race([lookUp(host), aborted]).catch((error: NodeJS.ErrnoException) => {
-        throw new Error(`${host} cannot be looked up (${error.code})`)
+        throw new Error(`cannot resolve ${host} (${error.code})`)
       })
-      return `${host} is ${ips.join(', ')}`
+      return `${host} resolves to ${ips.join(', ')}`
     }
   )
   await steps.run('port', FIREWALL, async (signal) => {
@@ -80,7 +80,7 @@ export async function checkTransport(
     if (response.statusCode !== 101) {
       throw await explainStatus(route, response, origin, signal)
     }
-    return `${endpoint.url.href} opens${origin ? ` for pages from ${origin}` : ''}`
+    return `${endpoint.url.href} accepts connections${origin ? ` from ${origin}` : ''}`
   }
   await steps.run('websocket', OTHER_PORT, probe)
   return probe
@@ -91,7 +91,7 @@ async function checkPlainTcp(
   route: Route,
   origin: string | undefined
 ): Promise<Probe> {
-  const advice = "Use the port of the node's plain tcp address."
+  const advice = "Use the port of the node's plain TCP address."
   const probe = async (signal: AbortSignal): Promise<string> => {
     if (await speaksLibp2p(route, signal)) {
       return 'the port speaks libp2p'
@@ -99,22 +99,22 @@ async function checkPlainTcp(
     signal.throwIfAborted()
     const protocol = await guessProtocol(route, signal)
     if (protocol === 'tls') {
-      throw new Fault('the port expects TLS', 'If it has a websocket, add /wss after the port.')
+      throw new Fault('the port expects TLS', 'If it is a WebSocket port, add /wss after the port.')
     }
     if (protocol === 'http') {
       throw (
         (await explainAdminPort(route, signal)) ??
-        new Fault('the port speaks HTTP', 'If it has a websocket, add /ws after the port.')
+        new Fault('the port speaks HTTP', 'If it is a WebSocket port, add /ws after the port.')
       )
     }
-    throw new Fault('the port ends the connection, or speaks another protocol', FULL)
+    throw new Fault('the server closed the connection or uses a different protocol', FULL)
   }
   await steps.run('tcp', advice, probe)
   await steps.run('websocket', advice, async () => ({
     status: origin === undefined ? 'warn' : 'failed',
-    detail: 'none: pages cannot reach a plain tcp address',
+    detail: 'not available: browsers cannot connect to a plain TCP address',
     advice:
-      'Bots and this command can. Pages need a wss address, of this node or of one that relays with it.'
+      'Bots and this command can use TCP. Browsers need a wss address, either on this node or on one of its relay peers.'
   }))
   return probe
 }
@@ -127,7 +127,7 @@ function explainPort({ errors }: AggregateError, port: number): never {
   const codes = (errors as NodeJS.ErrnoException[]).map(({ code }) => code)
   if (codes.includes('ECONNREFUSED')) {
     throw new Fault(
-      `nothing listens on port ${port}`,
+      `nothing is listening on port ${port}`,
       'Start the node, or correct the port. A node that listens on 127.0.0.1 cannot be reached from other machines.'
     )
   }
@@ -143,7 +143,7 @@ async function explainSilence(
   signal.throwIfAborted()
   const protocol = await guessProtocol(route, signal)
   if (protocol === 'libp2p') {
-    throw new Fault("this is libp2p's plain tcp port, which has no websocket", OTHER_PORT)
+    throw new Fault("this is libp2p's plain TCP port, not a WebSocket port", OTHER_PORT)
   }
   if (protocol === 'tls' && !route.isSecure) {
     throw expectsTls()
@@ -159,10 +159,13 @@ async function explainSilence(
   }
   const { code = error.message } = error
   throw protocol === undefined && /^(ECONNRESET|EPIPE)$/.test(code)
-    ? new Fault(`the port accepts a connection, and ends it without an answer (${code})`, FULL)
+    ? new Fault(
+        `the server accepted the connection, then closed it without responding (${code})`,
+        FULL
+      )
     : new Fault(
-        `the port ends the connection, or speaks another protocol (${code})`,
-        `${OTHER_PORT} If it is that port, see the log of the node.`
+        `the server closed the connection or uses a different protocol (${code})`,
+        `${OTHER_PORT} If the port is correct, check the node's log.`
       )
 }
 
@@ -172,7 +175,9 @@ function expectsTls(): Fault {
 
 async function explainAdminPort(route: Route, signal: AbortSignal): Promise<Fault | undefined> {
   const addresses = await guessAdminPort(route, signal)
-  const listed = addresses?.length ? ` It listens on ${addresses.slice(0, 3).join(' and ')}` : ''
+  const listed = addresses?.length
+    ? ` The node listens on ${addresses.slice(0, 3).join(' and ')}`
+    : ''
   return (
     addresses &&
     new Fault("this is the node's admin port, for health and metrics", `${OTHER_PORT}${listed}`)
@@ -201,19 +206,19 @@ function checkCertificate(socket: TLSSocket, host: string): string {
   }
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     throw new Fault(
-      `the certificate is for ${names ?? 'another name'}, not for ${host}`,
-      'Use a name that it lists, or get a certificate for this one.'
+      `the certificate is for ${names ?? 'another name'}, not ${host}`,
+      'Use a host name that the certificate lists, or get a certificate for this host.'
     )
   }
   if (code.includes('SELF_SIGNED')) {
     throw new Fault(
-      'the certificate is self-signed, so browsers refuse it',
-      'Get one from a public authority. To trust it in Node.js, name its file in NODE_EXTRA_CA_CERTS.'
+      'the certificate is self-signed, so browsers will reject it',
+      'Get one from a public certificate authority. To trust this one in Node.js, set NODE_EXTRA_CA_CERTS to its path.'
     )
   }
   throw new Fault(
     `the certificate is not trusted (${code})`,
-    'Serve the whole chain, such as fullchain.pem. Name the file of a private authority in NODE_EXTRA_CA_CERTS.'
+    'Serve the full certificate chain (such as fullchain.pem). If you use a private CA, set NODE_EXTRA_CA_CERTS to the path of its certificate.'
   )
 }
 
@@ -228,12 +233,12 @@ async function explainStatus(
   if (statusCode === 401 || statusCode === 403) {
     return origin === undefined
       ? fault(
-          'the server is up, but refuses this client',
-          'Check the access rules of the node and its proxy. If they go by origin, try --origin.'
+          'the server is up, but rejected this client',
+          'Check the access rules of the node and its proxy. If they depend on the origin, try --origin.'
         )
       : fault(
-          `the server is up, but refuses pages from ${origin}`,
-          'Add this origin to the allowed ones of the node or its proxy.'
+          `the server is up, but rejected the origin ${origin}`,
+          'Add it to the allowed origins on the node or its proxy.'
         )
   }
   // Our node answers without a body, and a proxy with a page of its own.
@@ -244,20 +249,22 @@ async function explainStatus(
           'Raise --max-connections-per-address. Behind a proxy, check that it sets X-Forwarded-For.'
         )
       : fault(
-          'the server is up, but gets too many requests from this IP address',
+          'the server is up, but is receiving too many requests from this IP address',
           "Try again later, or raise the proxy's limit. In nginx, that is limit_req."
         )
   }
   if (statusCode >= 500) {
     return fault(
-      'a proxy answers, but the node behind it does not',
-      `The node may be stopped, or the proxy may forward to another port than its /ws port. If it runs, it may be full: raise ${LIMITS}.`
+      'a proxy responded, but the node behind it did not',
+      `The node may be stopped, or the proxy may not be forwarding to the node's /ws port. If the node is running, it may be at its connection limit; raise ${LIMITS}.`
     )
   }
   if (statusCode >= 300 && statusCode < 400) {
     return fault(
-      `a redirect to ${headers.location ?? 'nowhere'}`,
-      'Websockets follow no redirects. Use the final address, with wss:// for https://.'
+      headers.location === undefined
+        ? 'redirected without a Location header'
+        : `redirected to ${headers.location}`,
+      'WebSockets do not follow redirects. Use the final address, with wss:// in place of https://.'
     )
   }
   // nginx answers so if it gets plain HTTP on a port for TLS.
@@ -266,6 +273,9 @@ async function explainStatus(
   }
   return (
     (await explainAdminPort(route, signal)) ??
-    fault(`a web server answers, but has no websocket at the path ${route.url.pathname}`, UPGRADE)
+    fault(
+      `a web server responded, but it has no WebSocket endpoint at ${route.url.pathname}`,
+      UPGRADE
+    )
   )
 }
