@@ -55,7 +55,7 @@ if (isRecent(process.versions.node)) {
         error !== null && typeof error === 'object' && error.code === 'ERR_MODULE_NOT_FOUND'
       if (isUnbuilt && error.message.indexOf("package 'waku-light'") !== -1) {
         console.error(
-          'waku-light-service-node needs waku-light: install its tarball, from the same clone, in this project too'
+          'waku-light-service-node requires waku-light. Install the waku-light tarball from the same clone in this project'
         )
         process.exit(1)
       }

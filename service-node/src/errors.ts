@@ -26,9 +26,9 @@ export function errorMessage(error: unknown): string {
 }
 
 const LISTEN_ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'Stop the program that uses the port, or choose another port',
+  EADDRINUSE: 'Stop the program that is using the port, or choose another port',
   EACCES: 'Ports below 1024 need root or CAP_NET_BIND_SERVICE',
-  EADDRNOTAVAIL: 'Use an address of this machine, or 0.0.0.0 for all of them'
+  EADDRNOTAVAIL: 'Use an IP address that belongs to this machine, or 0.0.0.0 for all interfaces'
 }
 
 /** libp2p reports a paragraph of advice and a stack trace for each address that fails. This keeps the cause. */

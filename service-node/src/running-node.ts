@@ -128,7 +128,7 @@ export class RunningNode {
           faults.info(
             { peerId: connection.remotePeer.toString(), reason: errorMessage(error) },
             error instanceof ClusterMismatchError
-              ? 'peer disconnected, because it is in another cluster. If it is yours, check --cluster-id'
+              ? 'disconnected a peer that is in a different cluster. If the peer is yours, check --cluster-id'
               : 'peer disconnected'
           )
         }
@@ -211,7 +211,7 @@ export class RunningNode {
     subscriptions.prune()
     this.#archiveMaintenance ??= this.#maintainArchive()
       .catch((error: unknown) => {
-        faults.error({ reason: errorMessage(error) }, 'cannot maintain the archive')
+        faults.error({ reason: errorMessage(error) }, 'archive maintenance failed')
       })
       .finally(() => {
         this.#archiveMaintenance = undefined

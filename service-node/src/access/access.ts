@@ -34,10 +34,11 @@ const TOPICS_AT_ONCE = 10
 
 /** Refusals that can mean a wrong setting. The others are what the operator has asked for. */
 const WARNINGS: Partial<Record<RefusalReason, string>> = {
-  application: 'refused a topic of another application. If it is yours, add it with --application',
+  application:
+    'rejected a content topic from an unlisted application. If the application is yours, add it with --application',
   budget:
-    'an address has used up its budget. If these are your users, raise --budget-messages and --budget-bytes',
-  busy: 'refused a request, because too many are being checked. Make authorize and validate answer sooner'
+    'an IP address has used up its budget. If these are your users, raise --budget-messages and --budget-bytes',
+  busy: 'rejected a request because too many checks are pending. Speed up your authorize and validate functions'
 }
 
 /** Decides who may do what, by `applications`, `requireContentTopics`, `authorize` and `budget`. */
@@ -69,7 +70,7 @@ export class Access {
       new Authorizer(
         authorize,
         (reason) => {
-          logger.error({ reason }, 'authorize failed, so the request was refused')
+          logger.error({ reason }, 'the authorize function failed, so the request was rejected')
         },
         init.nowMs
       )
@@ -96,7 +97,7 @@ export class Access {
       return true
     }
     this.#init.onRefused(protocol)
-    const text = `refused ${protocol} to a peer, because this node is restricted. If it is your node, add it with --peer`
+    const text = `refused to ${protocol} with a peer because this node has access restrictions. If the peer is one of your nodes, add it with --peer`
     this.#init.options.logger.info({ peerId: peer.toString() }, text)
     return false
   }

@@ -85,7 +85,7 @@ export class Authorizer {
     this.#outages.end(request)
     const { answer } = result
     if (answer && answer !== true) {
-      this.#onFailure(`it returned a ${typeof answer} in place of true`)
+      this.#onFailure(`the function returned a value of type ${typeof answer} instead of a boolean`)
     }
     return answer === true ? undefined : 'authorize'
   }

@@ -32,7 +32,7 @@ export class Calls {
         resolve(result)
       }
     }
-    const timer = setTimeout(end, TIMEOUT_MS, { failure: `no answer in ${TIMEOUT_MS} ms` })
+    const timer = setTimeout(end, TIMEOUT_MS, { failure: `timed out after ${TIMEOUT_MS} ms` })
     this.#pending.add(end)
     this.#count(network, 1)
     new Promise<unknown>((answer) => answer(call())).then(
@@ -64,6 +64,6 @@ function describe(error: unknown): string {
   try {
     return errorMessage(error)
   } catch {
-    return 'it threw a value that has no text'
+    return 'the function threw a value that cannot be converted to a string'
   }
 }

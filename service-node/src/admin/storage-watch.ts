@@ -8,7 +8,7 @@ import type { FaultLog } from './fault-log.ts'
 /** This many messages in a row are more than one client's slip. */
 const MANY_UNTIMELY = 3
 
-const SET_CLOCK = "If your users' clocks are right, set the server's clock"
+const SET_CLOCK = "If your users' clocks are right, correct the server's clock"
 
 /** Tells the operator why messages are not stored: the archive fails, or they are too far from the node's clock. */
 export class StorageWatch {
@@ -28,7 +28,7 @@ export class StorageWatch {
   /** Only a warning, because any client can send wrong timestamps. */
   get warning(): string | undefined {
     return this.#untimely >= MANY_UNTIMELY
-      ? `the latest messages were too far from the node's clock to be stored. ${SET_CLOCK}`
+      ? `recent messages were not stored because their timestamps were too far from the node's clock. ${SET_CLOCK}`
       : undefined
   }
 
@@ -45,7 +45,7 @@ export class StorageWatch {
       )
       this.#isReported ||= isWritten
     } else if (this.#isReported) {
-      this.#isReported = !this.#log.state('info', {}, 'the archive works again')
+      this.#isReported = !this.#log.state('info', {}, 'the node can store messages again')
     }
   }
 
@@ -57,7 +57,7 @@ export class StorageWatch {
     } else if (isStorable(message)) {
       this.#untimely++
       const secondsAhead = Number(((message.timestamp ?? 0n) - now) / 1_000_000_000n)
-      const text = `a message is too far from the node's clock to be stored. ${SET_CLOCK}`
+      const text = `a message was not stored because its timestamp is too far from the node's clock. ${SET_CLOCK}`
       this.#log.warn({ secondsAhead }, text)
     }
   }

@@ -149,18 +149,18 @@ function checkTargetFile(to: string, from: string): void {
     refuse(IS_SAME)
   }
   if (stats?.isFile() === false || /^(-$|:memory:$|file:)|[/\\]$/.test(to)) {
-    refuse('must be the path of a file, or the URL of a PostgreSQL database')
+    refuse('must be a file path or a PostgreSQL URL')
   }
   const path = existsSync(to) ? realpathSync.native(to) : to
   if (SIDE_FILES.some((ending) => path.toLowerCase().endsWith(ending))) {
-    refuse(`must not end in ${SIDE_FILES.join(', ')}, as the files beside a database do`)
+    refuse(`must not end in any of these reserved suffixes: ${SIDE_FILES.join(', ')}`)
   }
   if (
     stats !== undefined &&
     stats.size > 0 &&
     (readHeader(path) === undefined || isForeign(path))
   ) {
-    refuse('is a file that exists, and is not the database of a service node. Choose another name')
+    refuse('already exists and is not a service node database. Choose another name')
   }
 }
 
@@ -197,12 +197,12 @@ async function writing<T>(run: () => T | Promise<T>): Promise<T> {
     if (error instanceof ServiceNodeError && error.code === 'ERR_DATABASE_IN_USE') {
       throw new ServiceNodeError(
         error.code,
-        `${error.message}, or by another copy. Stop that first`,
+        `${error.message} or copy command. Stop that process first`,
         { cause }
       )
     }
     if (isDiskFull(cause)) {
-      const text = `the disk of the target is full (${errorMessage(cause)}). Make space, and run the command again to copy the rest`
+      const text = `the target's disk is full (${errorMessage(cause)}). Free up space and run the command again to copy the rest`
       throw new ServiceNodeError('ERR_DATABASE', text, { cause })
     }
     // The archive's own error names the SQLite file, and may know more about it.

@@ -10,12 +10,13 @@ const POSTGRES_DISK_FULL = '53100'
 
 /** By SQLite's result code, or PostgreSQL's SQLSTATE. */
 const ADVICE: Readonly<Record<number | string, string>> = {
-  [SQLITE_READONLY]: 'Let the node write to the file and its directory, and restart it',
-  [SQLITE_IOERR]: 'The disk may be full, over its quota, read-only or broken',
-  [SQLITE_CANTOPEN]: 'Name a file in a directory that exists, and that the node may write to',
-  25006: 'Connect to the primary server, and turn default_transaction_read_only off',
+  [SQLITE_READONLY]:
+    'Give the node write access to the file and its directory, then restart the node',
+  [SQLITE_IOERR]: 'The disk may be full, over quota, read-only or faulty',
+  [SQLITE_CANTOPEN]: 'Make sure that the directory exists and the node can write to it',
+  25006: 'Connect to the primary server and turn off default_transaction_read_only',
   42501:
-    'The role needs SELECT, INSERT, UPDATE and DELETE on the tables messages and marks. If they do not exist yet, make it the owner of the database'
+    'The role needs SELECT, INSERT, UPDATE and DELETE on the messages and marks tables. If they do not exist yet, make the role the owner of the database'
 }
 
 /** PgBouncer has one code for all its errors. These do not pass by waiting. */
@@ -30,9 +31,9 @@ const POOLER_REFUSALS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /no such database|bouncer config error/,
-    'Add the database to [databases] in the settings of PgBouncer'
+    "Add the database to the [databases] section of PgBouncer's configuration"
   ],
-  [/no such user/, 'Add the user to the auth_file of PgBouncer'],
+  [/no such user/, "Add the user to PgBouncer's auth_file"],
   [/SSL required/, 'Add sslmode=require to the URL']
 ]
 
@@ -101,11 +102,11 @@ function findAdvice(error: unknown, file: string | undefined): string | undefine
   const { errcode = 0, code = '' } = error as DatabaseError
   const isFileError = [SQLITE_IOERR, SQLITE_CANTOPEN].includes(errcode & 0xff)
   if (isDiskFull(error) || (isFileError && file !== undefined && isOnFullDisk(file))) {
-    return 'The disk is full: make space, and lower --retention-bytes'
+    return 'The disk is full; free up space and lower --retention-bytes'
   }
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     return (
-      "Unlike psql, the node verifies the database's certificate with sslmode=require too. " +
+      "Unlike psql, the node verifies the database's certificate even with sslmode=require. " +
       'Add sslrootcert=/path/to/ca.pem to the URL, or use sslmode=no-verify to encrypt without verifying'
     )
   }
@@ -113,7 +114,7 @@ function findAdvice(error: unknown, file: string | undefined): string | undefine
     return 'Turn on SSL in PostgreSQL, or remove sslmode from the URL'
   }
   return /password (must|authentication)|SASL authentication/.test(text)
-    ? 'Put the right password into the URL (postgres://user:…@host/name) or into PGPASSWORD'
+    ? 'Set the correct password in the URL (postgres://user:…@host/name) or in PGPASSWORD'
     : (ADVICE[errcode & 0xff || code] ?? findPoolerAdvice(text))
 }
 

@@ -21,4 +21,4 @@ export const KEYS_SQL =
 export const COLUMNS =
   'hash, timestamp, received_time AS "receivedTime", digest, pubsub_topic AS "pubsubTopic", message AS encoded'
 
-export const NOT_OF_A_NODE = 'it is not the database of a service node'
+export const NOT_OF_A_NODE = 'not a service node database'

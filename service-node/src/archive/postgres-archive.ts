@@ -262,7 +262,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   /** Opens the archive again as soon as possible, so that the node is ready even if no messages come. */
   #onFailure(cause: unknown): void {
     if (!isBadValue(cause)) {
-      this.#lastError = toDatabaseError('the archive does not work', cause)
+      this.#lastError = toDatabaseError('the archive is unavailable', cause)
       this.#reopening ??= this.#reopen()
     }
   }

@@ -60,7 +60,7 @@ export async function inspectSchema(
   const version = mark && Buffer.from(mark).toString()
   if (version !== undefined && Number(version) !== SCHEMA_VERSION) {
     throw new Error(
-      `it has schema version ${version}, but this release needs version ${SCHEMA_VERSION}. Install a newer release`
+      `the database has schema version ${version}, but this release requires version ${SCHEMA_VERSION}. Install a newer release`
     )
   }
   return { tables, version }

@@ -37,8 +37,8 @@ export function assertHoldsMessages({ retention, maxMessageBytes = 0 }: ArchiveI
   if (!(maxBytes >= minBytes)) {
     throw new InvalidArgumentError(
       'retention.maxBytes',
-      `of ${maxBytes} bytes would delete every message in the database. It must be at least ${minBytes}. ` +
-        "To keep everything, use 'unlimited' (Infinity in a program)"
+      `must be at least ${minBytes} bytes; a limit of ${maxBytes} would delete every message in the database. ` +
+        "To keep everything, use 'unlimited' (Infinity in code)"
     )
   }
 }
@@ -52,8 +52,8 @@ export function assertKeepsMessages({ maxAgeMs, maxCount }: Retention): void {
   if (maxAgeMs <= 0 || maxCount <= 0) {
     throw new InvalidArgumentError(
       maxAgeMs <= 0 ? 'retention.maxAgeMs' : 'retention.maxCount',
-      'of 0 would delete every message in the database. To keep everything, use ' +
-        '--retention-hours unlimited --retention-count unlimited (Infinity in a program)'
+      'is 0, which would delete every message in the database. To keep everything, use ' +
+        '--retention-hours unlimited --retention-count unlimited (Infinity in code)'
     )
   }
 }

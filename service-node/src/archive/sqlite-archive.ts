@@ -125,7 +125,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       if (!isDiskFull(cause)) {
         throw toOpenError(this.#init.database, cause)
       }
-      warnOnce('the disk is too full to shrink the database. Make space, and restart the node')
+      warnOnce('the disk is too full to shrink the database. Free up space and restart the node')
     }
   }
 

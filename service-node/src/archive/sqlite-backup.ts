@@ -68,10 +68,10 @@ export function backUp(source: string, target: string): number {
 export function findSource(source: string): string {
   const stats = statSync(source, { throwIfNoEntry: false })
   if (stats === undefined) {
-    throw new Error('there is no such file')
+    throw new Error('no such file')
   }
   if (!stats.isFile() || readHeader(source) === undefined) {
-    throw new Error('it is not an SQLite database')
+    throw new Error('not an SQLite database')
   }
   return realpathSync.native(source)
 }
@@ -83,30 +83,30 @@ function findTarget(target: string, source: string): string {
   }
   const stats = statSync(target, { throwIfNoEntry: false })
   if (stats?.isFile() === false || /[/\\]$/.test(target)) {
-    refuse('must name a file, not a directory or a device')
+    refuse('must be a file, not a directory or a device')
   }
   if (stats === undefined && !existsSync(dirname(target))) {
     refuse('is in a directory that does not exist')
   }
   if (stats === undefined && lstatSync(target, { throwIfNoEntry: false }) !== undefined) {
-    refuse('is a link to a file that does not exist')
+    refuse('is a symbolic link to a file that does not exist')
   }
   const path = stats
     ? realpathSync.native(target)
     : join(realpathSync.native(dirname(target)), basename(target))
   const own = ['', ...SIDE_FILES].map((ending) => identify(source + ending))
   if (stats !== undefined && own.includes(identify(path))) {
-    refuse('is the database itself, or one of its files. Choose another name')
+    refuse('is the source database or one of its auxiliary files. Choose another name')
   }
   if (SIDE_FILES.some((ending) => path.toLowerCase().endsWith(ending))) {
-    refuse(`must not end in ${SIDE_FILES.join(', ')}, as the files beside a database do`)
+    refuse(`must not end in any of these reserved suffixes: ${SIDE_FILES.join(', ')}`)
   }
   const side = SIDE_FILES.find((ending) => existsSync(path + ending))
   if (side !== undefined) {
-    refuse(`seems to be the database of a node, because ${path}${side} exists. Choose another name`)
+    refuse(`looks like a node's database (${path}${side} exists). Choose another name`)
   }
   if (stats !== undefined && stats.size > 0 && !isBackup(path)) {
-    refuse('is a file that exists, and is not a backup. Choose another name')
+    refuse('already exists and is not a backup. Choose another name')
   }
   return path
 }
@@ -155,7 +155,9 @@ function copy(source: string, draft: string): void {
       return
     }
   }
-  throw new Error('a node of an earlier release is writing to it. Stop or upgrade that node first')
+  throw new Error(
+    'a node running an older release is writing to the database. Stop or upgrade that node first'
+  )
 }
 
 /** Reads in one transaction, which neither waits for writes nor holds them up. */
@@ -194,11 +196,11 @@ function finish(draft: string): number {
     const read = (sql: string): unknown => Object.values(database.prepare(sql).get() ?? {})[0]
     database.exec('PRAGMA journal_mode = DELETE')
     if (!isOfNode(database)) {
-      throw new Error('it is not the database of a service node')
+      throw new Error('not a service node database')
     }
     const problem = String(read('PRAGMA quick_check(1)'))
     if (problem !== 'ok') {
-      throw new Error(`it is damaged: ${problem.replaceAll('\n', ' ')}`)
+      throw new Error(`the database is corrupt (${problem.replaceAll('\n', ' ')})`)
     }
     sync(draft, 'r+')
     return Number(read('SELECT count(*) FROM messages'))

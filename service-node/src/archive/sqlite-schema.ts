@@ -63,7 +63,7 @@ export function openDatabase(file: string): DatabaseSync {
       database.exec(`BEGIN; ${SCHEMA} COMMIT`)
     } else if (version !== SCHEMA_VERSION) {
       throw new Error(
-        `it has schema version ${version}, but this release needs version ${SCHEMA_VERSION}`
+        `the database has schema version ${version}, but this release requires version ${SCHEMA_VERSION}`
       )
     }
     database.exec(MARKS)
@@ -80,5 +80,5 @@ export function toOpenError(file: string, cause: unknown): ServiceNodeError {
   if ([SQLITE_BUSY, SQLITE_LOCKED].includes(errcode)) {
     return toInUseError(file, cause)
   }
-  return toDatabaseError(`${file} cannot be opened`, cause, file)
+  return toDatabaseError(`cannot open ${file}`, cause, file)
 }

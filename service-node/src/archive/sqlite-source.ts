@@ -94,7 +94,7 @@ export class SqliteSource implements MessageSource {
 
   #assertUnchanged(): void {
     if (this.#unchanged !== undefined && this.#describe() !== this.#unchanged) {
-      throw new Error('a node has started on it meanwhile. Run the command again')
+      throw new Error('a node opened the database while it was being read. Run the command again')
     }
   }
 
@@ -136,7 +136,7 @@ export function assertReadable(database: DatabaseSync): void {
   }
   const version = Number(database.prepare('PRAGMA user_version').get()?.user_version)
   if (version !== SCHEMA_VERSION) {
-    throw new Error(`it has schema version ${version}. Install a newer release`)
+    throw new Error(`unsupported schema version ${version}. Install a newer release`)
   }
 }
 

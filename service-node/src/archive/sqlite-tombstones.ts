@@ -78,6 +78,6 @@ export async function eraseDeleted(checkpoint: () => boolean): Promise<void> {
     await delay(CHECKPOINT_PAUSE_MS)
   }
   warnOnce(
-    'removed text is still on disk, because another program, such as a backup, is reading the database. Repeat the removal when that has finished'
+    'the content of the removed messages is still on disk because another program, such as a backup, is reading the database. Repeat the removal once that program has finished'
   )
 }

@@ -3,13 +3,15 @@ import { parseDatabaseFlags, UsageError } from './flags.ts'
 
 const USAGE = 'waku-light-service-node backup --database messages.sqlite --to backup.sqlite'
 
-const DESCRIPTION = `Copies the SQLite database of a node into one file, also while the node runs.
-Any user who can read the database can run it.
+const DESCRIPTION = `Copies a node's SQLite database to a single file, even while the node is running. Any user who can
+read the database can run this command.
 
-The backup has every message that was acknowledged before the command started. Only you can read it,
-and it appears whole or not at all. It replaces an earlier backup, but no other file with content.
+The backup contains every message that was acknowledged before the command started. It is written
+atomically and is readable only by you. The command overwrites an earlier backup, but never any
+other non-empty file.
 
-Prefer this to ".backup" of sqlite3, which starts over after each write and may never end on a busy node.`
+Use this instead of sqlite3's ".backup", which restarts after each write and may never finish on a
+busy node.`
 
 /**
  * Runs the command `backup`.
@@ -24,14 +26,16 @@ export async function runBackup(args: readonly string[]): Promise<string> {
   }
   const source = database === undefined ? undefined : toDatabase(database)
   if (source !== undefined && isPostgresUrl(source)) {
-    throw new UsageError('backup copies SQLite files. For PostgreSQL, use pg_dump')
+    throw new UsageError('backup only supports SQLite. For PostgreSQL, use pg_dump')
   }
   if (source === undefined || to === undefined) {
-    throw new UsageError(`backup needs --${source === undefined ? 'database' : 'to'}: ${USAGE}`)
+    throw new UsageError(
+      `backup requires --${source === undefined ? 'database' : 'to'}. Usage: ${USAGE}`
+    )
   }
   const target = toPath('--to', to)
   if (target === '-' || target.includes('://')) {
-    throw new UsageError('--to must be the path of a file')
+    throw new UsageError('--to must be a file path')
   }
   const { backUp } = await import('../archive/sqlite-backup.ts')
   const count = backUp(source, target)

@@ -45,11 +45,11 @@ export function parseCommand(args: string[]): Command {
   const maxBytes = toRetention('retention-bytes', values['retention-bytes'], toBytes)
   const port = integer('admin-port', 0xffff)
   if (port === undefined && values['admin-host'] !== undefined) {
-    throw new UsageError('--admin-host needs --admin-port')
+    throw new UsageError('--admin-host requires --admin-port')
   }
   const [intervalS, rangeS] = [integer('sync-interval'), integer('sync-range')]
   if (values.sync !== true && (intervalS ?? rangeS) !== undefined) {
-    throw new UsageError('--sync-interval and --sync-range need --sync')
+    throw new UsageError('--sync-interval and --sync-range require --sync')
   }
   const resumeHours = integer('resume-hours')
   const subscriptionS = integer('filter-subscription-timeout')
@@ -124,7 +124,9 @@ function toInteger(
   }
   const text = unwrap(given).normalize('NFKC')
   if (!/^\d{1,16}$/.test(text) || Number(text) > max) {
-    throw new UsageError(`--${name} must be an integer from 0 to ${max}, not '${text}'`)
+    const hasNoRange = max === Number.MAX_SAFE_INTEGER && !/^\d+$/.test(text)
+    const expected = hasNoRange ? 'a whole number' : `an integer from 0 to ${max}`
+    throw new UsageError(`--${name} must be ${expected}, not '${text}'`)
   }
   return Number(text)
 }
@@ -150,7 +152,7 @@ function toBytes(name: Name, given: string | undefined): number | undefined {
   }
   const bytes = parseBytes(text)
   if (bytes === undefined) {
-    throw new UsageError(`--${name} must be a size, for example 150KiB or 10GB, not '${text}'`)
+    throw new UsageError(`--${name} must be a size such as 150KiB or 10GB, not '${text}'`)
   }
   return bytes
 }
@@ -191,7 +193,7 @@ function toAllowance(
   const periodMs = parsePeriod(period.join('/').trim())
   if (periodMs === undefined) {
     throw new UsageError(
-      `--${name} must be an amount and a period, for example ${example}, not '${unwrap(text)}'`
+      `--${name} must be an amount per period, such as ${example}, not '${unwrap(text)}'`
     )
   }
   return { count: toNumber(name, amount) ?? 0, periodMs }
@@ -206,7 +208,7 @@ function toRateLimit(name: Name, text: string | undefined): RateLimit | undefine
   const limit = { count: Number(match?.[1]), periodMs: Number(match?.[2] ?? 1) * unitMs }
   if (!(limit.count > 0 && limit.periodMs > 0)) {
     throw new UsageError(
-      `--${name} must be a number of requests and a period, for example 5/1s, not '${text}'`
+      `--${name} must be a number of requests per period, such as 5/1s, not '${text}'`
     )
   }
   return limit

@@ -5,13 +5,15 @@ import { parseDatabaseFlags, UsageError } from './flags.ts'
 const USAGE =
   'waku-light-service-node copy --database messages.sqlite --to postgres://user@host/name'
 
-const DESCRIPTION = `Adds the messages of one database to another. Each is an SQLite file or the URL of a PostgreSQL database.
-Put a password into PGPASSWORD or ~/.pgpass, where ps does not show it.
+const DESCRIPTION = `Adds the messages from one database to another. Each can be an SQLite file or a PostgreSQL URL.
+Put passwords in PGPASSWORD or ~/.pgpass so that they don't show up in ps.
 
-The source is only read, and its nodes can keep running. The target then has every message that was
-acknowledged before the command started. A node must not be running on a target in SQLite.
+The source is not modified, and nodes that use it can keep running. The target receives every
+message that was acknowledged before the command started. If the target is an SQLite file, stop the
+node that uses it first.
 
-Run it again after an interruption, or after the source's nodes have stopped: it adds only what is missing.`
+The command only adds missing messages, so you can run it again after an interruption, or after
+stopping the nodes that use the source.`
 
 const PROGRESS_INTERVAL_MS = 2_000
 
@@ -31,7 +33,9 @@ export async function runCopy(
     return `Usage: ${USAGE}\n\n${DESCRIPTION}`
   }
   if (database === undefined || to === undefined) {
-    throw new UsageError(`copy needs --${database === undefined ? 'database' : 'to'}: ${USAGE}`)
+    throw new UsageError(
+      `copy requires --${database === undefined ? 'database' : 'to'}. Usage: ${USAGE}`
+    )
   }
   const [source, target] = [toDatabase(database), toDatabase(to, '--to')]
   const { copyMessages } = await import('../archive/copy-messages.ts')
@@ -47,5 +51,5 @@ export async function runCopy(
 }
 
 function formatProgress({ done, total }: CopyProgress): string {
-  return `${done}${total === undefined ? '' : ` of ${Math.max(total, done)}`} messages done`
+  return `${done}${total === undefined ? '' : ` of ${Math.max(total, done)}`} messages processed`
 }

@@ -147,14 +147,14 @@ function explain(problem: string, args: readonly string[]): string {
     args.some((word) => /password|postgres/i.test(word))
   ) {
     // The argument may be a part of the password.
-    return 'Unexpected argument. Each value follows its flag, in quotes if it has spaces: --database "postgres://user@host/name"'
+    return 'Unexpected argument. Put each value after its flag, and quote it if it contains spaces: --database "postgres://user@host/name"'
   }
   const name = /^Unknown option '--(.*)'/.exec(problem)?.[1]
   if (name === undefined) {
     return problem
   }
   if (ALWAYS_ON.includes(name)) {
-    return `${problem}. Leave it out: this is always on`
+    return `${problem}. This feature is always on, so you can omit the flag`
   }
   const flag = findFlag(name)
   return `${problem}. ${flag === undefined ? 'See --help' : `Did you mean --${flag}?`}`

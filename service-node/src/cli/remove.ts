@@ -15,15 +15,17 @@ const USAGE = 'waku-light-service-node remove --database messages.sqlite ANCHOR_
 const HELP = `Usage: ${USAGE}
        waku-light-service-node remove --database messages.sqlite --content-topic <topic> [--yes]
 
-Removes messages from an SQLite file or a PostgreSQL database, and keeps them from coming back.
-Its nodes can keep running. Name a message by its anchor, a link that contains the anchor, or its hash.
+Removes messages from an SQLite file or a PostgreSQL database and prevents them from being stored
+again. Nodes that use the database can keep running.
 
-  --content-topic <topic>   select all messages of this topic
-  --since <time>            only those from this time on, such as 2027-01-03T10:00Z
-  --until <time>            only those before this time
+Specify each message by its anchor (message.anchor), a URL that contains the anchor, or its hash.
+
+  --content-topic <topic>   select all messages on this topic
+  --since <time>            select only messages at or after this time, such as 2027-01-03T10:00Z
+  --until <time>            select only messages before this time
   --yes                     remove the topic's messages; without this flag, they are only listed
 
-A removal cannot be undone, and applies only to this database.`
+A removal cannot be undone and applies only to this database.`
 
 const FLAG_NAMES: Readonly<Record<string, string>> = {
   contentTopic: '--content-topic',
@@ -65,7 +67,7 @@ export async function runRemove(
     (flag) => toSingle(flag, values[flag])
   )
   if (database === undefined) {
-    throw new UsageError(`remove needs --database: ${USAGE}`)
+    throw new UsageError(`remove requires --database. Usage: ${USAGE}`)
   }
   const selection = select(positionals, range)
   const isByTopic = 'contentTopic' in selection
@@ -97,7 +99,7 @@ export async function runRemove(
 
 function toSingle(flag: string, values: readonly string[] = []): string | undefined {
   if (values.length > 1) {
-    throw new UsageError(`--${flag} can be given only once`)
+    throw new UsageError(`--${flag} can only be specified once`)
   }
   return values[0]
 }
@@ -107,11 +109,11 @@ function select(
   [topic, since, until]: readonly (string | undefined)[]
 ): Selection {
   if (topic === undefined && (since ?? until) !== undefined) {
-    throw new UsageError('--since and --until need --content-topic')
+    throw new UsageError('--since and --until require --content-topic')
   }
   if ((topic === undefined) === (messages.length === 0)) {
     throw new UsageError(
-      `remove needs anchors or hashes, or --content-topic, but not both: ${USAGE}`
+      `remove requires either a list of message anchors or hashes, or --content-topic, but not both. Usage: ${USAGE}`
     )
   }
   // Anybody can publish on a topic that only looks like another, so nothing but a line end is taken from it.
@@ -136,7 +138,7 @@ function toTime(flag: string, text: string | undefined): Date | undefined {
   const time = text === undefined ? undefined : parseTime(unwrap(text))
   if (text !== undefined && time === undefined) {
     throw new UsageError(
-      `--${flag} must be a time with its zone, such as 2027-01-03T10:00Z or 2027-01-03T11:00+01:00, or a day in UTC, such as 2027-01-03`
+      `--${flag} must be a date and time with a time zone, such as 2027-01-03T10:00Z or 2027-01-03T11:00+01:00, or a UTC date, such as 2027-01-03`
     )
   }
   return time
@@ -157,7 +159,7 @@ function formatMessage(message: StoredMessage): string {
   const { messageHash, timestamp = 0n, contentTopic, payload } = message
   const content = isUtf8(payload)
     ? quote(Buffer.from(payload).toString())
-    : `(${payload.length} bytes that are not text)`
+    : `(${payload.length} ${payload.length === 1 ? 'byte' : 'bytes'} of binary data)`
   return `${toDate(timestamp).toISOString()} ${toHex(messageHash)} ${quote(contentTopic)}\n  ${content}`
 }
 

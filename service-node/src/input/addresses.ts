@@ -21,7 +21,7 @@ export function toMultiaddr(
   if (peerId !== undefined && !PEER_ID.test(peerId)) {
     throw new InvalidArgumentError(
       parameter,
-      `has a peer id that is cut off or damaged: '${peerId}'. Copy the whole address that the node prints`
+      `contains a truncated or malformed peer id: '${peerId}'. Copy the full address that the node prints`
     )
   }
   try {
@@ -29,7 +29,7 @@ export function toMultiaddr(
   } catch {
     throw new InvalidArgumentError(
       parameter,
-      `must be a multiaddr, not '${hideSecrets(text)}'. An example is ${example}`
+      `contains an invalid address: '${hideSecrets(text)}'. Expected a multiaddr such as ${example}`
     )
   }
 }
@@ -41,7 +41,7 @@ export function toMultiaddr(
  */
 export function toPeerAddress(parameter: string, given: string): string {
   const text = unwrap(String(given))
-  const example = '/ip4/127.0.0.1/tcp/8000/ws. A URL such as wss://node1.example/waku works too'
+  const example = '/ip4/127.0.0.1/tcp/8000/ws or a URL such as wss://node1.example/waku'
   const address = /^[a-z]+:\/\//i.test(text) ? text : toMultiaddr(parameter, text, example)
   try {
     return parseAddress(address).multiaddr
@@ -57,11 +57,11 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
   if (secure !== undefined && !hasCertificate) {
     throw new InvalidArgumentError(
       'listen',
-      `${secure} needs a certificate: add --tls-cert and --tls-key (tls in a program). Behind a proxy that encrypts, use /ws`
+      `address ${secure} requires a certificate. Pass --tls-cert and --tls-key (the tls option in code), or use /ws behind a proxy that terminates TLS`
     )
   }
   if (secure === undefined && hasCertificate) {
-    warnOnce('the certificate is not used, because no listen address ends in /wss')
+    warnOnce('the certificate is unused because no listen address ends in /wss')
   }
   return addresses
 }

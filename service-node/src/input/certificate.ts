@@ -17,7 +17,10 @@ export function toCertificate(given: Certificate): Certificate {
   const chain = readBlocks(certText, 'CERTIFICATE')
   const [key = ''] = readBlocks(keyText, 'PRIVATE KEY')
   if (chain.length === 0 && certText.includes('PRIVATE KEY')) {
-    throw new InvalidArgumentError('tls.cert', 'is a private key. Are key and certificate swapped?')
+    throw new InvalidArgumentError(
+      'tls.cert',
+      'contains a private key instead of a certificate. Did you swap the two?'
+    )
   }
   if (/ENCRYPTED\s+PRIVATE|4,ENCRYPTED/.test(keyText)) {
     if ('passphrase' in given) {
@@ -25,7 +28,7 @@ export function toCertificate(given: Certificate): Certificate {
     }
     throw new InvalidArgumentError(
       'tls.key',
-      'has a passphrase. Remove it with: openssl pkey -in key.pem -out plain-key.pem'
+      'is protected by a passphrase. To remove the passphrase, run: openssl pkey -in key.pem -out plain-key.pem'
     )
   }
   const certificates = parse('tls.cert', 'CERTIFICATE', () =>
@@ -40,7 +43,7 @@ export function toCertificate(given: Certificate): Certificate {
     )
   }
   if (Date.parse(own.validTo) < Date.now()) {
-    warnOnce(`the certificate expired on ${own.validTo}, so browsers refuse it. Renew it`)
+    warnOnce(`the certificate expired on ${own.validTo}, so browsers will reject it. Renew it`)
   }
   // TLS needs the node's own certificate first.
   return { ...given, key, cert: [...new Set([own, ...certificates])].join('') }
@@ -63,7 +66,7 @@ function parse<T>(parameter: string, kind: string, read: () => T): T {
   } catch {
     throw new InvalidArgumentError(
       parameter,
-      `has no complete ${kind.toLowerCase()}. It must contain PEM text, from "-----BEGIN ${kind}-----" to the END line`
+      `does not contain a valid ${kind.toLowerCase()}. Expected a complete PEM block, from "-----BEGIN ${kind}-----" to the END line`
     )
   }
 }

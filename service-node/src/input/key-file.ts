@@ -60,8 +60,8 @@ function parseKey(content: string): PrivateKey {
   } catch {
     throw new Error(
       text.includes('-----BEGIN')
-        ? 'it is a PEM file. The key of a certificate belongs to --tls-key'
-        : `it ${text === '' ? 'is empty' : 'has no complete key in base64 or hex'}. Restore it, or delete it to get a new key and address`
+        ? 'this is a PEM file. If it is a TLS private key, pass it with --tls-key instead'
+        : `the file ${text === '' ? 'is empty' : 'does not contain a complete base64 or hex key'}. Restore it, or delete it to generate a new key, which changes the node's address`
     )
   }
 }

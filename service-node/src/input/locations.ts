@@ -21,7 +21,7 @@ export function toDatabase(given: string, parameter = 'database'): string {
     if (/^[^/]*\/\/[^/?#]*:[^/?#]*([/#][^?]*|\?[^=]*)@/.test(text)) {
       throw new InvalidArgumentError(
         parameter,
-        'seems to have /, ? or # in its password. Write them as %2F, %3F and %23'
+        'appears to contain /, ? or # in its password. Encode these characters as %2F, %3F and %23'
       )
     }
     return text.replace(/^\w+/, (scheme) => scheme.toLowerCase())
@@ -32,7 +32,7 @@ export function toDatabase(given: string, parameter = 'database'): string {
   if (CONNECTION_STRING.test(text) && !/^(\.?\/|file:)/.test(text)) {
     throw new InvalidArgumentError(
       parameter,
-      `must be a URL such as ${URL_FORM}, or the path of an SQLite file. If this is a file, put ./ before it`
+      `must be a URL such as ${URL_FORM}, or the path to an SQLite file. If you meant a file, prefix the path with ./`
     )
   }
   return toPath(parameter, given)
@@ -57,14 +57,16 @@ export function toPath(parameter: string, given: string): string {
     throw new InvalidArgumentError(parameter, IS_EMPTY)
   }
   if (path.includes('-----BEGIN')) {
-    throw new InvalidArgumentError(parameter, 'must be the path of a file, not its content')
+    throw new InvalidArgumentError(parameter, 'must be the path to a file, not its contents')
   }
   if (/^(\$\{?\w+\}?|%\w+%|undefined|null|(0x)?[0-9a-f]{64})$/i.test(path)) {
-    warnOnce(`${parameter} looks like a variable or a key, but is used as the name of a file`)
+    warnOnce(
+      `${parameter} looks like an unresolved variable or a key, but will be used as a file name`
+    )
   }
   if (path !== given && existsSync(given)) {
     warnOnce(
-      `${parameter} names a file with quotes, spaces or invisible characters in its name. Consider renaming it`
+      `${parameter} refers to a file with quotes, spaces or invisible characters in its name. Consider renaming it`
     )
     return given
   }

@@ -62,7 +62,7 @@ export function warnAboutUnknownOptions(options: unknown, shape: unknown = SHAPE
       warnAboutUnknownOptions(value, known.get(name), `${path}${name}.`)
     } else if (value !== undefined) {
       const meant = findSimilar(name, names, path === '' ? SYNONYMS : {})
-      const advice = meant ? `Did you mean ${path}${meant}?` : `Known are: ${names.join(', ')}`
+      const advice = meant ? `Did you mean ${path}${meant}?` : `Valid options: ${names.join(', ')}`
       warnOnce(`${path}${name} is not an option of createServiceNode. ${advice}`)
     }
   }

@@ -11,9 +11,9 @@ export function parseOrigin(text: string): string | undefined {
 /** Returns the warning about a page that was refused. It suggests only an origin that works when it is listed. */
 export function describeRefusal(origin: string): string {
   if (parseOrigin(origin) !== origin.toLowerCase()) {
-    return 'refused a page whose origin cannot be allowed, such as a sandboxed frame or a local file in Firefox. If it is yours, serve it from a web server'
+    return 'rejected a page whose origin cannot be listed with --origin, such as a sandboxed frame or a local file in Firefox. If the page is yours, serve it from a web server'
   }
   return origin === 'file://'
-    ? 'refused a page from a local file. If it is your desktop app, add it with --origin file://, which admits any local file that somebody opens in Chromium or Electron'
-    : 'refused a web page. If it is yours, add it with --origin'
+    ? 'rejected a page loaded from a local file. If it is your desktop app, allow it with --origin file:// and note that this allows any local file opened in Chromium or Electron'
+    : 'rejected a page from an unlisted origin. If the page is yours, add its origin with --origin'
 }

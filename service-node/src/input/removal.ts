@@ -56,7 +56,7 @@ export function toSelection(target: RemoveTarget): Selection {
 export function isDryRun(options: RemoveOptions): boolean {
   const { dryRun = false, ...others } = Object(options) as RemoveOptions
   if (typeof options !== 'object' || typeof dryRun !== 'boolean' || Object.keys(others).length) {
-    throw new InvalidArgumentError('options', 'can only be { dryRun: true } or { dryRun: false }')
+    throw new InvalidArgumentError('options', 'must be { dryRun: true } or { dryRun: false }')
   }
   return dryRun
 }
@@ -65,7 +65,7 @@ function toRange({ contentTopic, since, until, ...others }: TopicRange): Selecti
   // A whole message has a content topic too, and a misspelled time would select all times.
   const [unknown] = Object.keys(others)
   if (unknown !== undefined) {
-    const problem = `has the field ${unknown}. Pass a message's anchor or hash, or { contentTopic, since, until }`
+    const problem = `has an unknown field '${unknown}'. Pass a message's anchor or hash, or { contentTopic, since, until }`
     throw new InvalidArgumentError('target', problem)
   }
   if (typeof contentTopic !== 'string' || contentTopic === '') {
@@ -99,8 +99,8 @@ function toHash(message: unknown, name: string): string {
   if (anchor === undefined || others.length > 0) {
     const problem =
       anchor === undefined && anchors.length > 0
-        ? "is a page's cursor, which lies between two messages. Pass the anchor of the message itself"
-        : 'is not a valid anchor or message hash. Each has 64 characters: check that you have copied exactly one'
+        ? "is a page cursor, which points between two messages. Pass the message's own anchor (message.anchor)"
+        : 'is not a valid anchor or message hash. Both are 64 characters long; check that you copied exactly one'
     throw new InvalidArgumentError(name, problem)
   }
   return toHex(anchor.subarray(HASH_AT, HASH_AT + MESSAGE_HASH_BYTES))

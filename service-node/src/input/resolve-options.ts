@@ -92,7 +92,7 @@ function toSharding({
   if (networkShards !== undefined && !shards.every((shard) => networkShards.includes(shard))) {
     throw new InvalidArgumentError(
       'shards',
-      `must be integers from 0 to ${networkShards.length - 1}`
+      `must be in the range 0 to ${networkShards.length - 1}, because the shard count is ${networkShards.length}`
     )
   }
   const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
@@ -131,7 +131,7 @@ function checkRetention({ retention }: ResolvedOptions): void {
   }
   if (retention.maxAgeMs <= 0 || retention.maxCount <= 0) {
     warnOnce(
-      "a retention of 0 keeps no history. For no limit, use 'unlimited' (Infinity in a program)"
+      "a retention limit of 0 keeps no history. For no limit, use 'unlimited' (Infinity in code)"
     )
   }
 }
@@ -140,7 +140,7 @@ function checkRetention({ retention }: ResolvedOptions): void {
 function warnAboutSwitches(options: ServiceNodeOptions): void {
   for (const name of ['standalone', 'sync', 'resume'] as const) {
     if (typeof options[name] === 'string') {
-      warnOnce(`${name} is text, and even 'false' turns it on. Pass true or false`)
+      warnOnce(`${name} is a string, and even the string 'false' turns it on. Pass a boolean`)
     }
   }
 }
@@ -149,7 +149,7 @@ function toHost(given: string): string {
   const host = unwrap(given).replace(/^\[(.*)\]$/, '$1')
   if (host === '') {
     warnOnce(
-      'admin.host is empty, so health and metrics are served on every interface. Leave it out for 127.0.0.1'
+      'admin.host is empty, so health and metrics are served on every interface. Omit it to listen on 127.0.0.1 only'
     )
   }
   return host

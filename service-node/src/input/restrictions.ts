@@ -30,10 +30,16 @@ export function toRestrictions(
     throw new InvalidArgumentError('requireContentTopics', 'must be true or false')
   }
   if (authorize !== undefined && typeof authorize !== 'function') {
-    throw new InvalidArgumentError('authorize', 'must be a function that returns true to admit')
+    throw new InvalidArgumentError(
+      'authorize',
+      'must be a function that returns true to allow a request'
+    )
   }
   if (validate !== undefined && typeof validate !== 'function') {
-    throw new InvalidArgumentError('validate', 'must be a function that returns true to accept')
+    throw new InvalidArgumentError(
+      'validate',
+      'must be a function that returns true to accept a message'
+    )
   }
   return {
     applications: toItems('applications', applications)?.map(toApplication),
@@ -63,7 +69,7 @@ function toApplication(text: string): string {
   if (name === undefined) {
     throw new InvalidArgumentError(
       'applications',
-      `must be a name, such as my-app for /my-app/1/lobby/json, not '${hideSecrets(text)}'`
+      `contains an invalid name: '${hideSecrets(text)}'. Use the first segment of your content topics, such as my-app for /my-app/1/lobby/json`
     )
   }
   return name
@@ -75,7 +81,7 @@ function toOrigin(text: string): string {
   if (origin === undefined) {
     throw new InvalidArgumentError(
       'origins',
-      `must be the scheme and host of your page, such as https://app.example, without a path or *, not '${hideSecrets(text)}'`
+      `contains an invalid origin: '${hideSecrets(text)}'. Use your page's scheme and host, such as https://app.example, with no path or wildcard`
     )
   }
   return origin
@@ -83,11 +89,11 @@ function toOrigin(text: string): string {
 
 function toBudget(budget: Budget, maxMessageBytes: number): BudgetLimits {
   if ((budget?.messages ?? budget?.bytes) === undefined) {
-    throw new InvalidArgumentError('budget', 'must have messages, bytes or both')
+    throw new InvalidArgumentError('budget', 'must specify messages, bytes or both')
   }
   const { messages = Infinity, bytes = Infinity, periodMs = HOUR_MS } = budget
   if (typeof messages !== 'number' || !(messages >= 1)) {
-    throw new InvalidArgumentError('budget.messages', 'must be a number of at least 1')
+    throw new InvalidArgumentError('budget.messages', 'must be a number greater than or equal to 1')
   }
   if (typeof bytes !== 'number' || !(bytes >= maxMessageBytes)) {
     throw new InvalidArgumentError(

@@ -1,4 +1,5 @@
-export const IS_EMPTY = 'is empty. Set the variable that it comes from, or leave the option out'
+export const IS_EMPTY =
+  'is empty. If the value comes from a variable, check that it is set; otherwise omit the option'
 
 const warnings = new Set<string>()
 
@@ -30,9 +31,9 @@ export function toList(values: string | readonly string[], keepsComments = false
     const text = unwrap(String(value))
     const uncommented = text.replace(COMMENT, '')
     if (uncommented !== text) {
-      const effect = keepsComments ? 'count as entries' : 'are ignored'
+      const effect = keepsComments ? 'are treated as list entries' : 'are ignored'
       warnOnce(
-        `in '${text}', the # and the words after it ${effect}. Put a comment on a line of its own`
+        `in '${text}', the # and the words after it ${effect}. Put comments on a separate line`
       )
     }
     const list = unwrap(keepsComments ? text : uncommented).replace(/^\[(.*)\]$/s, '$1')

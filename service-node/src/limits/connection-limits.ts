@@ -27,17 +27,18 @@ export type ConnectionLimit =
 
 /** The other limits end connections that are dead. */
 const WARNINGS: Partial<Record<ConnectionLimit, string>> = {
-  total: 'refused a connection, because the node is full. Raise --max-connections',
+  total:
+    'rejected a connection because the node has reached its connection limit. Raise --max-connections',
   address:
-    'refused a connection, because its address has too many. If that is your proxy, set --trusted-proxy. If these are your users, raise --max-connections-per-address',
+    'rejected a connection because its IP address has too many open connections. If the address belongs to your proxy, set --trusted-proxy. If these are your users, raise --max-connections-per-address',
   memory:
-    'closed a connection, because the buffers are full. If these are your users, raise maxIncomingBytes'
+    'closed a connection because the receive buffers are full. If these are your users, raise maxIncomingBytes'
 }
 
 const UNTRUSTED_PROXY =
-  'a client came through a proxy that is not trusted, so it shares the limits of that proxy. If the proxy is yours, add its address with --trusted-proxy'
+  "a client connected through an untrusted proxy, so it counts towards the proxy's per-address limits. If the proxy is yours, add its address with --trusted-proxy"
 const SILENT_PROXY =
-  'a websocket from a trusted proxy named no client, so it shares the limits of that proxy. Unless it is a local program, make the proxy set X-Forwarded-For'
+  "a WebSocket connection from a trusted proxy did not include a client address, so it counts towards the proxy's per-address limits. Unless the client is a local program, configure the proxy to set X-Forwarded-For"
 
 export interface ConnectionLimitsInit {
   readonly logger: Logger
@@ -94,7 +95,7 @@ export class ConnectionLimits {
       } catch {
         throw new InvalidArgumentError(
           'trustedProxies',
-          `must be IP addresses or subnets, not '${proxy}'`
+          `contains an invalid IP address or subnet: '${proxy}'`
         )
       }
     }

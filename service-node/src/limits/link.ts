@@ -140,7 +140,7 @@ export class Link {
   async within<T>(limit: TimeLimit, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const deadline = new AbortController()
     const end = this.limit(limit, () =>
-      deadline.abort(new Error('the peer did not answer in time'))
+      deadline.abort(new Error('the peer did not respond in time'))
     )
     try {
       return await task(deadline.signal)

@@ -138,9 +138,12 @@ export async function ask(
     signal.throwIfAborted()
     const name = error instanceof Error ? error.name : ''
     if (name === 'UnsupportedProtocolError') {
-      throw new UnsupportedError(`the peer supports none of ${protocols.join(', ')}`, {
-        cause: error
-      })
+      throw new UnsupportedError(
+        `the peer does not support any of these protocols: ${protocols.join(', ')}`,
+        {
+          cause: error
+        }
+      )
     }
     if (name.startsWith('InvalidDataLength')) {
       const text = `the peer sent more than ${maxResponseBytes} bytes`

@@ -71,16 +71,19 @@ export class MetadataGuard {
       await delay(GRACE_MS, undefined, { ref: false })
       if (connection.status !== 'open' && !(cause instanceof ClusterMismatchError)) {
         // A page was closed or reloaded. The peer may be back already, on another connection.
-        throw new PeerLeftError(`peer ${peerId.toString()} did not answer the metadata request`, {
-          cause
-        })
+        throw new PeerLeftError(
+          `peer ${peerId.toString()} did not respond to the metadata request`,
+          {
+            cause
+          }
+        )
       }
       // The peer's other connection may work, and may hold relayed messages.
       const closing = cause instanceof ClusterMismatchError ? hangUp(peerId) : connection.close()
       await closing.catch((error: Error) => connection.abort(error))
       throw cause instanceof ClusterMismatchError
         ? cause
-        : new ConnectionError(`peer ${peerId.toString()} did not answer the metadata request`, {
+        : new ConnectionError(`peer ${peerId.toString()} did not respond to the metadata request`, {
             cause
           })
     }

@@ -87,7 +87,7 @@ function reportFailures(
       if (cause instanceof Refusal) {
         throw cause
       }
-      logger.error({ reason: errorMessage(cause) }, 'refused a message, because of a failure')
+      logger.error({ reason: errorMessage(cause) }, 'failed to publish a message')
       throw new Error(describeForClient(cause), { cause })
     }
   }

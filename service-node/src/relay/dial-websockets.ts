@@ -72,7 +72,7 @@ async function openSocket(address: Multiaddr, signal: AbortSignal | undefined): 
     return socket
   } catch (cause) {
     socket.terminate()
-    const reason = signal?.aborted ? 'no answer' : errorMessage(cause)
+    const reason = signal?.aborted ? 'no response' : errorMessage(cause)
     throw new ConnectionError(`cannot open ${url.href}: ${reason}`, { cause })
   }
 }

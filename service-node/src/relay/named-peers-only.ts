@@ -26,7 +26,7 @@ export function relayWithNamedPeersOnly(
     if (access.admitsTo('relay', connection.remotePeer)) {
       onIncomingStream(stream, connection)
     } else {
-      stream.abort(new Error('this node relays only with named peers'))
+      stream.abort(new Error('this node only relays with its configured peers'))
     }
   }
   entrances.onPeerConnected = (peerId, connection) => {

@@ -141,10 +141,10 @@ export class PeerDialer {
     const relays = (pubsubTopic: string): boolean =>
       node.services.pubsub.getSubscribers(pubsubTopic).some((peer) => peer.equals(remotePeer))
     if (node.status === 'started' && status === 'open' && !options.pubsubTopics.some(relays)) {
-      const advice = `If it is restricted, give it --peer with the address of this node, which ends in /p2p/${node.peerId.toString()}`
+      const advice = `If the peer has access restrictions, add this node to its --peer list, using the address that ends in /p2p/${node.peerId.toString()}`
       options.logger.warn(
         { address },
-        `the peer does not relay with this node. ${advice}. Otherwise compare the shards`
+        `a peer is connected but is not relaying messages with this node. ${advice}. Otherwise, check that both nodes use the same shards`
       )
     }
   }

@@ -136,13 +136,13 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
     const working = this.#findWorking(all)
     if (working !== undefined && (this.isSilent(peer) || wasInterrupted)) {
       if (this.#silentPeers.delete(peerId)) {
-        this.#logger.info({ peerId }, 'a silent relay peer is back')
+        this.#logger.info({ peerId }, 'a relay peer is responding again')
       }
       this.#identify(working)
       this.emit('back', peer)
     } else if (!this.isSilent(peer) && all.every(({ isUnexplained }) => isUnexplained)) {
       this.#silentPeers.add(peerId)
-      this.#logger.warn({ peerId }, 'a relay peer has gone silent')
+      this.#logger.warn({ peerId }, 'a relay peer stopped responding')
       this.emit('silent', peer)
     }
   }
@@ -164,7 +164,7 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
     if (isPingLate && checks === 0) {
       connection
         .newStream(PING_PROTOCOL)
-        .then((stream) => stream.abort(new Error('the stream was only a sign of life')))
+        .then((stream) => stream.abort(new Error('the stream was only opened as a keep-alive')))
         .catch(() => {})
     }
     linkOf(connection).ping(() => {

@@ -56,7 +56,7 @@ export function repairRelay(
     failures.set(connection, count)
     if ((count > 1 && Number.isInteger(Math.log2(count))) || count % MAX_PAUSE_CHECKS === 0) {
       // A reset makes the peer start again too, and each new stream begins with the sender's topics.
-      streams.forEach((stream) => stream.abort(new Error('the relay is set up anew')))
+      streams.forEach((stream) => stream.abort(new Error('re-establishing the relay streams')))
       for (const one of node.getConnections(connection.remotePeer)) {
         identify.identify(one).catch(() => {}) // The first answer makes gossipsub open a stream there.
       }

@@ -39,7 +39,7 @@ export function leaveConnection(node: RelayNode, connection: Connection): void {
   const peerId = connection.remotePeer.toString()
   for (const stream of [...connection.streams]) {
     if (stream.protocol !== RELAY_PROTOCOL) {
-      stream.abort(new Error('the connection has gone silent')) // Resume and sync then try again.
+      stream.abort(new Error('the connection stopped responding')) // Resume and sync then try again.
     } else if (canSend(stream)) {
       streamsOutbound.delete(peerId)
       mesh.forEach((peers) => peers.delete(peerId)) // The peer may have restarted, so we ask to join again.

@@ -93,7 +93,10 @@ export class NodeResume {
         await resume.follow({ signal })
       } catch (error) {
         if (!signal.aborted) {
-          faults.error({ reason: errorMessage(error) }, 'resume starts again after an error')
+          faults.error(
+            { reason: errorMessage(error) },
+            'fetching missed messages failed; restarting'
+          )
           await delay(RETRY_MS, undefined, { signal }).catch(() => {})
         }
       }
@@ -142,10 +145,10 @@ export class NodeResume {
     }
     if (error !== undefined && !this.#stop.signal.aborted && peers.trusted().length > 0) {
       metrics.resumes.inc({ outcome: 'failed' })
-      faults.warn({ reason: errorMessage(error), added }, 'not resumed yet')
+      faults.warn({ reason: errorMessage(error), added }, 'could not fetch all missed messages yet')
     } else if (status !== 'offline' && gaps.length === 0 && (this.#isFirst || added > 0)) {
       metrics.resumes.inc({ outcome: 'done' })
-      options.logger.info({ added }, 'resumed')
+      options.logger.info({ added }, 'caught up on missed messages')
       this.#first.resolve(this.#observer.finish({ status: 'done' as const, added }))
       this.#isFirst = false
       this.#added = 0
@@ -172,7 +175,7 @@ function limitQueryPages(
         yield page
         if (count > maxMessages) {
           throw new LimitExceededError(
-            'a peer sent more messages than the archive holds',
+            'a peer sent more messages than the archive can hold',
             maxMessages
           )
         }

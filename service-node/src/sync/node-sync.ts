@@ -78,7 +78,7 @@ function toSyncNode({ node, access, watch }: NodeSyncInit): SyncNode {
           protocol,
           async (stream, connection) => {
             if (!access.admitsTo('sync', connection.remotePeer)) {
-              stream.abort(new Error('this node syncs only with named peers'))
+              stream.abort(new Error('this node only syncs with its configured peers'))
               return
             }
             if (protocol === RECONCILIATION_PROTOCOL) {
