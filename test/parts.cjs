@@ -14,7 +14,10 @@ exports.PARTS = [
     paths: ['test/base/', 'test/node/'],
     long: ['browser-bundle', 'deployments', 'one-server', 'tcp']
   },
-  { name: 'exports and errors', paths: ['test/api/', 'test/components', 'test/errors'] },
+  {
+    name: 'exports and errors',
+    paths: ['test/api/', 'test/components', 'test/errors', 'test/first-mistakes']
+  },
   {
     name: 'filter',
     paths: ['test/extras/filter/'],

@@ -282,7 +282,7 @@ export function toSettings(
     throw new InvalidArgumentError('protocols', 'must not be empty')
   }
   if (!settings.protocols.every?.((version) => typeof version?.encode === 'function')) {
-    throw new InvalidArgumentError('protocols', 'must be a list such as [LIGHT_PUSH_3]')
+    throw new InvalidArgumentError('protocols', 'must be an array, such as [LIGHT_PUSH_3]')
   }
   assertPositive(settings, Object.keys(LIGHT_PUSH_DEFAULTS))
   return { ...settings, protocols: [...settings.protocols] }

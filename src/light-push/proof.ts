@@ -56,7 +56,7 @@ export async function prepareProver(
 ): Promise<void> {
   const waitUntilMs = toWaitUntilMs(await proof?.prepare?.({ signal, nowMs }))
   if (waitUntilMs !== undefined) {
-    const error = new LimitExceededError('the quota of rate limit proofs is used up', 0)
+    const error = new LimitExceededError('the rate limit proof quota is used up', 0)
     throw Object.assign(error, { waitUntilMs })
   }
 }
@@ -86,8 +86,8 @@ export function toProofHint(
     return undefined
   }
   return hasProof
-    ? 'check the membership, and that the clock of this device is less than 20 s off'
-    : 'this network wants a rate limit proof: pass the option proof'
+    ? "check your RLN membership, and that this device's clock is accurate to within 20 s"
+    : 'this network requires a rate limit proof; pass the proof option'
 }
 
 export function namesProof({ statusDesc = '' }: PushOutcome): boolean {

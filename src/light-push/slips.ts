@@ -28,7 +28,7 @@ export function warnAboutMessage(message: OutgoingMessage, pubsubTopic: string |
 export function warnAboutTimestamp({ timestamp, ephemeral }: WakuMessage, nowMs: number): void {
   if (timestamp && !ephemeral && Math.abs(toDate(timestamp).getTime() - nowMs) > MAX_ARRIVAL_MS) {
     warnOnce(
-      "message.timestamp is more than 20 s off this device's clock, so store nodes may drop the message; leave it out, and put your own time into the payload"
+      "message.timestamp differs from this device's clock by more than 20 s, so store nodes may drop the message; omit it and put your own timestamp in the payload"
     )
   }
 }
@@ -37,7 +37,7 @@ export function warnAboutKeys(values: object, known: readonly string[], prefix: 
   for (const [key, value] of Object.entries(values)) {
     if (value !== undefined && !known.includes(key)) {
       warnOnce(
-        `${prefix}${key} is ignored; ${OPTIONS[key] ? `use the option ${OPTIONS[key]}` : 'check its spelling'}`
+        `${prefix}${key} is ignored; ${OPTIONS[key] ? `use the ${OPTIONS[key]} option` : 'check its spelling'}`
       )
     }
   }

@@ -12,6 +12,7 @@ import {
 import type { WalkOptions } from './options.ts'
 
 const CRITERIA = ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd']
+const EXAMPLE = '{ contentTopics: [topic] }'
 
 /** What people mean by the names of our other calls, of `@waku/sdk` and of REST APIs. The first of our names that a call has applies. */
 const MEANINGS: readonly (readonly [RegExp, ...string[]])[] = [
@@ -36,7 +37,7 @@ export function checkCall(
   options: object,
   known: readonly string[]
 ): Criteria {
-  assertObject('criteria', criteria)
+  assertObject('criteria', criteria, EXAMPLE)
   for (const [values, names, prefix] of [
     [criteria, CRITERIA, 'criteria.'],
     [options, known, '']
@@ -51,7 +52,7 @@ export function checkCall(
   const { contentTopics = ALL_TOPICS } = criteria
   if (checked.contentTopics.length === 0 && contentTopics !== ALL_TOPICS) {
     warnOnce(
-      'criteria.contentTopics is empty, which matches the messages of all apps; name a topic, or leave contentTopics out if you want them all'
+      'criteria.contentTopics is empty, so it matches messages from every app; specify a topic, or omit contentTopics if you want all messages'
     )
   }
   return checked
@@ -60,7 +61,7 @@ export function checkCall(
 /** Warns if `strategy` is set to anything other than a strategy. Calls ignore such a value, and released programs may rely on that. */
 export function warnAboutStrategy({ strategy }: Pick<WalkOptions, 'strategy'>): void {
   if (strategy && !strategy.begin) {
-    warnOnce('the option strategy was ignored; pass the result of a call such as sources(2)')
+    warnOnce('the strategy option was ignored; pass the result of a call such as sources(2)')
   }
 }
 
@@ -70,12 +71,15 @@ function findCure(
   isCriteria: boolean
 ): string | undefined {
   if (isCriteria && key === '0') {
-    return '{ contentTopics }'
+    return `${EXAMPLE} instead of an array`
   }
   const [, ...meant] = MEANINGS.find(([pattern]) => pattern.test(key)) ?? []
   const name = [key, ...meant].find((one) => options.includes(one) || CRITERIA.includes(one))
   if (name !== undefined && CRITERIA.includes(name)) {
     return isCriteria ? name : `${name} in the criteria`
   }
-  return name && `the option ${name}${name === key ? ', in the argument after the criteria' : ''}`
+  return (
+    name &&
+    `the ${name} option${name === key ? ' in the options argument, after the criteria' : ''}`
+  )
 }

@@ -31,7 +31,9 @@ export function toDecodingListener(
   return (message) => {
     const bytes = message.payload.length + OVERHEAD_BYTES
     if (waitingBytes + bytes > MAX_WAITING_BYTES) {
-      decoder.skip(new LimitExceededError('too many bytes wait for the codec', MAX_WAITING_BYTES))
+      decoder.skip(
+        new LimitExceededError('too much data is waiting to be decoded', MAX_WAITING_BYTES)
+      )
       return
     }
     waitingBytes += bytes

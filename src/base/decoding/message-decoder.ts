@@ -144,7 +144,7 @@ function toDecoded(
 /** A codec may throw anything. */
 function toPlainError(error: unknown): Skipped['error'] {
   const { code, message = error } = Object(error) as { code?: unknown; message?: unknown }
-  const text = typeof message === 'string' ? message : 'the codec has refused the message'
+  const text = typeof message === 'string' ? message : 'the codec rejected the message'
   return {
     code: typeof code === 'string' ? code : 'ERR_INVALID_MESSAGE',
     message: text.slice(0, MAX_ERROR_LENGTH)

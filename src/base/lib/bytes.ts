@@ -19,7 +19,7 @@ export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   if (typeof text !== 'string' || text.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(text)) {
     throw new InvalidArgumentError(
       'text',
-      'must be an even number of hexadecimal digits, without 0x, quotes or white space'
+      'must be an even number of hexadecimal digits, without 0x, quotes or whitespace'
     )
   }
   return hexToBytes(text)

@@ -7,8 +7,14 @@ import { InvalidArgumentError } from '../../errors.ts'
  */
 export function assertInteger(parameter: string, value: number, min: number, max = Infinity): void {
   if (!Number.isInteger(value) || value < min || value > max) {
-    throw new InvalidArgumentError(parameter, `must be an integer from ${min} to ${max}`)
+    const range = max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`
+    throw new InvalidArgumentError(parameter, `must be an integer ${range}${noteString(value)}`)
   }
+}
+
+/** Returns the end of an error about a number. Numbers from forms, URLs and the environment are strings, and look right when printed. */
+export function noteString(value: unknown): string {
+  return typeof value === 'string' ? ', not a string' : ''
 }
 
 /**
@@ -35,7 +41,7 @@ export function assertPositive(values: object, names: readonly string[]): void {
   for (const name of names) {
     const value = (values as Record<string, unknown>)[name]
     if (typeof value !== 'number' || !(value > 0)) {
-      throw new InvalidArgumentError(name, 'must be a positive number')
+      throw new InvalidArgumentError(name, `must be a positive number${noteString(value)}`)
     }
   }
 }
@@ -54,7 +60,7 @@ export function assertText(parameter: string, value: unknown): asserts value is 
 /**
  * Checks a component by one of the methods that it must have.
  *
- * @param given - what the caller has passed, if the component is a property of it
+ * @param given - the light node that the caller has passed, if the component is a property of it
  * @throws an {@link InvalidArgumentError} if the method is missing
  */
 export function assertMethod(
@@ -63,13 +69,20 @@ export function assertMethod(
   method: string,
   given = value
 ): void {
-  if (typeof (value as Record<string, unknown> | null | undefined)?.[method] !== 'function') {
-    const problem =
-      tagOf(given) === '[object Promise]'
-        ? 'is not ready: you passed a promise. Did you forget await?'
-        : `has no method ${method}`
-    throw new InvalidArgumentError(parameter, problem)
+  if (typeof (value as Record<string, unknown> | null | undefined)?.[method] === 'function') {
+    return
   }
+  if (tagOf(given) === '[object Promise]') {
+    const subject = given === value ? parameter : 'the light node'
+    const problem = 'is not ready: you passed a promise. Did you forget await?'
+    throw Object.assign(new InvalidArgumentError(subject, problem), { parameter })
+  }
+  throw new InvalidArgumentError(
+    parameter,
+    typeof value === 'function' && parameter.endsWith('codec')
+      ? 'is a function; call it to create the codec, as in json()'
+      : `has no ${method}() method`
+  )
 }
 
 /**
@@ -82,7 +95,7 @@ export function assertNode(components: { readonly servicePeers: unknown }): void
   if (components?.servicePeers === undefined && tagOf(components) !== '[object Promise]') {
     throw new InvalidArgumentError(
       parameter,
-      'is missing; pass a light node, as from await createLightNode({ serviceNodes: [address] })'
+      'is missing; pass the result of await createLightNode({ serviceNodes: [address] })'
     )
   }
   assertMethod(parameter, components.servicePeers, 'request', components)
@@ -91,11 +104,15 @@ export function assertNode(components: { readonly servicePeers: unknown }): void
 /**
  * Checks an object.
  *
+ * @param example - shows the expected fields in the error
  * @throws an {@link InvalidArgumentError} unless it is an object
  */
-export function assertObject(parameter: string, value: unknown): void {
+export function assertObject(parameter: string, value: unknown, example = ''): void {
   if (typeof value !== 'object' || value === null) {
-    throw new InvalidArgumentError(parameter, 'must be an object')
+    throw new InvalidArgumentError(
+      parameter,
+      `must be an object${example && `, such as ${example}`}`
+    )
   }
 }
 

@@ -34,6 +34,6 @@ export function assertCustomEvent(): void {
 
 function createLackError(missing: readonly string[]): UnsupportedError {
   return new UnsupportedError(
-    `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from waku-light/docs/reference/platforms.md`
+    `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills listed in waku-light/docs/reference/platforms.md`
   )
 }

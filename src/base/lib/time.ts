@@ -39,15 +39,17 @@ export function toNanoseconds(time: TimeInput, parameter: string): bigint {
     nanoseconds = time
     const unit = UNIT_BY_DIGITS[String(time).length]
     if (unit !== undefined && time > 0n) {
-      warnOnce(`${parameter} looks like ${unit}, but a bigint counts nanoseconds; pass a Date`)
+      warnOnce(
+        `${parameter} looks like ${unit}, but a bigint is read as nanoseconds; pass a Date instead`
+      )
     }
   } else if (isDate(time) && !Number.isNaN(time.getTime())) {
     nanoseconds = fromMilliseconds(time.getTime())
   } else {
-    throw new InvalidArgumentError(parameter, 'must be a bigint of nanoseconds or a valid Date')
+    throw new InvalidArgumentError(parameter, 'must be a valid Date or a bigint in nanoseconds')
   }
   if (BigInt.asIntN(64, nanoseconds) !== nanoseconds) {
-    throw new InvalidArgumentError(parameter, 'does not fit into 64 bits of nanoseconds')
+    throw new InvalidArgumentError(parameter, 'is out of range for a 64-bit nanosecond timestamp')
   }
   return nanoseconds
 }

@@ -240,7 +240,7 @@ function assertValid(value: unknown, isValid: Predicate = () => true): void {
   )
   if (isReport || isPromise(result)) {
     warnOnce(
-      'the function in json() returns an object or a promise, so all junk passes; return true or false, or pass the schema itself'
+      'the validator passed to json() returned an object or a promise, so every message will be accepted; return a boolean, or pass the schema itself'
     )
     Promise.resolve(result).catch(() => {}) // A stranger's message must not end the process.
   }
@@ -286,9 +286,11 @@ function decodeText({ payload, version }: WakuMessage): string {
 function toText(data: unknown): string {
   if (typeof data !== 'string') {
     if (!('toString' in Object(data)) || String(data).includes('[object ')) {
-      throw new InvalidArgumentError('data', 'must be a string; use the codec json() for objects')
+      throw new InvalidArgumentError('data', 'must be a string; use the json() codec for objects')
     }
-    warnOnce(`text() got ${typeof data} data, which readers get as a string; use json() or bytes()`)
+    warnOnce(
+      `text() converted a value of type ${typeof data} to a string; use json() or bytes() instead`
+    )
   }
   return data as string // TextEncoder converts it
 }
@@ -311,11 +313,11 @@ function toJson(data: unknown, onLost: (type: string) => void): string {
   } catch (error) {
     reason = String(error)
   }
-  throw new InvalidArgumentError('data', `cannot be written as JSON: ${reason}`)
+  throw new InvalidArgumentError('data', `cannot be serialised as JSON: ${reason}`)
 }
 
 function warnAboutLost(type: string): void {
-  warnOnce(`json() cannot keep a value of type ${type}; convert it to an array or a string`)
+  warnOnce(`json() cannot preserve a value of type ${type}; convert it to an array or a string`)
 }
 
 /** Counts brackets, because parsing would already take the memory. */

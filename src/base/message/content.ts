@@ -10,7 +10,7 @@ import { isSchema } from './schema.ts'
 
 type Content = Pick<WakuMessage, 'payload' | 'version'>
 
-const USE_PROTOBUF = 'for a message type, pass protobuf(Type)'
+const USE_PROTOBUF = 'for a protobuf message type, pass protobuf(Type)'
 
 /**
  * Checks the option `codec` of a client.
@@ -58,7 +58,9 @@ export function decodeContent<T>(
   return whenReady(callDecode(codec, message), (content) => {
     const { ephemeral = isEphemeral } = content
     if (ephemeral !== isEphemeral) {
-      throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
+      throw Object.assign(new Error('the ephemeral flag was modified in transit'), {
+        isForOthers: true
+      })
     }
     return content
   })
@@ -113,7 +115,9 @@ function explainMessageType<T>(codec: Codec<unknown, never>, call: () => T): T {
     // only one parameter. So has that of early protons, which calls a method that a message lacks.
     const lacksMethod = cause instanceof TypeError && cause.message.includes('is not a function')
     if (hasMark && (codec.decode?.length > 1 || lacksMethod)) {
-      throw new InvalidArgumentError('codec', 'is a message type; pass protobuf(Type)', { cause })
+      throw new InvalidArgumentError('codec', 'is a protobuf message type; pass protobuf(Type)', {
+        cause
+      })
     }
     throw cause
   }

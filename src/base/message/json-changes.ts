@@ -41,16 +41,16 @@ export function describeChanges(changes: readonly JsonChange[]): string {
     if (!texts.has(name)) {
       texts.set(
         name,
-        `; JSON turns ${name}${formatPath(path)} into ${describeResult(after)}, so ${cure}`
+        `; JSON turns ${typeof before === 'object' ? 'the ' : ''}${name}${formatPath(path)} into ${describeResult(after)}, so ${cure}`
       )
     }
   }
   return [...texts.values()].join('')
 }
 
-/** Returns " at a.b", or nothing for the whole value. */
+/** Returns ` at "a.b"`, or nothing for the whole value. */
 export function formatPath(path: readonly string[]): string {
-  return path.length > 0 ? ` at ${path.join('.')}` : ''
+  return path.length > 0 ? ` at "${path.join('.')}"` : ''
 }
 
 function describeValue(value: unknown): [name: string, cure: string] {
@@ -58,15 +58,15 @@ function describeValue(value: unknown): [name: string, cure: string] {
     return [String(value), 'send a finite number']
   }
   if (typeof value !== 'object') {
-    return [typeof value, 'send null, or leave it out']
+    return [typeof value, 'send null or omit it']
   }
   const name = value?.constructor?.name ?? 'Object'
   if (name === 'Date') {
-    return [name, 'send a number, or accept the string, as z.coerce.date() does']
+    return [name, 'send a number or accept the string (in zod, use z.coerce.date())']
   }
   return [
     hasToJson(value) ? `${name} with toJSON()` : name,
-    hasTag(value) ? 'send an array or a string' : 'send plain data, or accept that form'
+    hasTag(value) ? 'send an array or a string' : 'send plain data or accept the converted value'
   ]
 }
 

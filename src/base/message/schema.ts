@@ -48,7 +48,7 @@ export function parseWith(
     if (!result.issues) {
       return { data: result.value }
     }
-    const { message = 'the schema gives no reason', path } = result.issues[0] ?? {}
+    const { message = 'the schema gave no reason', path } = result.issues[0] ?? {}
     const keys = toKeys(path)
     return whenReady(explain?.(keys) ?? '', (cause) => {
       throw new InvalidArgumentError('data', `is not valid${formatPath(keys)}: ${message}${cause}`)

@@ -47,7 +47,7 @@ export type NetworkConfig = AutoSharding | StaticSharding
 
 const MAX_CLUSTER_ID = 0xffff
 const MAX_SHARD = 1023
-const TOPIC_FORM = '/{application}/{version}/{name}/{encoding}'
+const TOPIC_FORM = '/{application}/{version}/{name}/{encoding}, such as /my-app/1/chat/json'
 
 /** Warns about a content or pubsub topic that is probably not the one that was meant. The name of a room may be secret, so it is not printed. */
 export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void {
@@ -58,10 +58,12 @@ export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void
   const subject = parameter.includes('pubsub') ? 'a pubsubTopic' : 'a contentTopic'
   if (unwrap(topic) !== topic || /\s\/|\/\s|\p{Cc}/u.test(topic)) {
     warnOnce(
-      `${subject} has stray white space, a line end, quotes or invisible characters; without them it is another topic`
+      `${subject} contains stray whitespace, line breaks, quotes or invisible characters, which make it a different topic`
     )
   } else if (topic.normalize() !== topic) {
-    warnOnce(`${subject} is not in Unicode form NFC, as typed text is; call normalize() on it`)
+    warnOnce(
+      `${subject} is not in Unicode NFC form, so it won't match the same text typed by a user; call normalize() on it`
+    )
   } else if (/\/(undefined|\[object \w+\])(\/|$)/.test(topic)) {
     warnOnce(`${subject} was built from a value that is undefined or not a string`)
   }
@@ -87,12 +89,12 @@ export function parseContentTopic(
   if (empty === '' && (parts.length > 4 || !/^[0-9]{1,9}$/.test(generation ?? ''))) {
     throw new InvalidArgumentError(
       parameter,
-      `has a slash too many for ${TOPIC_FORM}; write a slash in a name as %2F`
+      `has too many segments (expected ${TOPIC_FORM}); encode a "/" inside a name as %2F`
     )
   }
   if (empty !== '' || !application || !version || !name || !encoding) {
-    const found = empty ? `, but starts with ${JSON.stringify(empty[0])}` : ''
-    throw new InvalidArgumentError(parameter, `must have the form ${TOPIC_FORM}${found}`)
+    const start = empty ? 'start with "/" and ' : ''
+    throw new InvalidArgumentError(parameter, `must ${start}have the form ${TOPIC_FORM}`)
   }
   return { generation: Number(generation), application, version, name, encoding }
 }
@@ -123,7 +125,7 @@ export function toShard(
   if (generation !== 0) {
     throw new InvalidArgumentError(
       parameter,
-      `has generation ${generation}, but only 0 is specified`
+      `has generation ${generation}, but only generation 0 is supported`
     )
   }
   return shards[Number(hashToNumber(application + version) % BigInt(shards.length))] as number
@@ -174,7 +176,7 @@ export function toPubsubTopic(
   if (only === undefined || others.length > 0) {
     throw new InvalidArgumentError(
       'pubsubTopic',
-      'is missing: the network has several pubsub topics'
+      'is required because the network has several pubsub topics'
     )
   }
   return only
@@ -220,7 +222,7 @@ export function assertNetworkConfig(config: NetworkConfig | CountedSharding): vo
   if (network.pubsubTopics === undefined) {
     throw new InvalidArgumentError(
       'shards',
-      'is missing: list their ids, such as [0, 1] for a numShardsInCluster of 2'
+      'is missing; list the shard ids, such as [0, 1] if numShardsInCluster is 2'
     )
   }
   if (!Array.isArray(network.pubsubTopics) || network.pubsubTopics.length === 0) {
@@ -233,7 +235,7 @@ export function assertNetworkConfig(config: NetworkConfig | CountedSharding): vo
     if (shard !== undefined && shard.clusterId !== network.clusterId) {
       throw new InvalidArgumentError(
         'pubsubTopics',
-        `${topic} does not belong to cluster ${network.clusterId}`
+        `contains ${topic}, which does not belong to cluster ${network.clusterId}`
       )
     }
   }
@@ -241,7 +243,7 @@ export function assertNetworkConfig(config: NetworkConfig | CountedSharding): vo
 
 function assertShards(shards: readonly number[]): void {
   if (!Array.isArray(shards) || shards.length === 0 || new Set(shards).size < shards.length) {
-    throw new InvalidArgumentError('shards', 'must be a non-empty array of different shard ids')
+    throw new InvalidArgumentError('shards', 'must be a non-empty array of unique shard ids')
   }
   for (const shard of shards as readonly number[]) {
     assertInteger('shards', shard, 0, MAX_SHARD)

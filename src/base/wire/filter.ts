@@ -104,7 +104,7 @@ export function decodeFilterSubscribeRequest(
   } = readFields<EncodedRequest>(bytes, FilterSubscribeRequestFields, maxCount)
   const type = REQUEST_TYPES[filterSubscribeType]
   if (type === undefined) {
-    throw new InvalidMessageError(`filter request has the unknown type ${filterSubscribeType}`)
+    throw new InvalidMessageError(`filter request has unknown type ${filterSubscribeType}`)
   }
   return { requestId, type, ...rest }
 }

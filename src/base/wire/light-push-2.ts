@@ -78,7 +78,7 @@ export function encodeLegacyPushResponse({
 export function decodeLegacyPushResponse(bytes: Uint8Array): LegacyPushResponse {
   const { requestId = '', response } = readFields<EncodedPushRpc>(bytes, PushRpcFields)
   if (response === undefined) {
-    throw new InvalidMessageError('light push answer has no response')
+    throw new InvalidMessageError('light push reply has no response field')
   }
   return {
     requestId,

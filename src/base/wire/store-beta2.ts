@@ -70,7 +70,7 @@ function toPagingInfo({
   direction = FORWARD
 }: EncodedPagingInfo): PagingInfoBeta2 {
   if (pageSize < 0n) {
-    throw new InvalidMessageError(`page size ${pageSize}`)
+    throw new InvalidMessageError(`invalid page size ${pageSize}`)
   }
   return { pageSize, cursor: unlessEmpty(cursor), forward: direction === FORWARD }
 }
@@ -145,7 +145,7 @@ export function decodeHistoryResponseBeta2(
     maxMessages
   )
   if (response === undefined) {
-    throw new InvalidMessageError('history answer has no response')
+    throw new InvalidMessageError('history reply has no response field')
   }
   return {
     requestId,
@@ -168,7 +168,7 @@ export function encodeHistoryIndexBeta2(index: HistoryIndexBeta2): Uint8Array<Ar
 export function decodeHistoryIndexBeta2(bytes: Uint8Array): HistoryIndexBeta2 {
   const { digest, receivedTime = 0 } = readFields<EncodedIndex>(bytes, IndexFields)
   if (digest === undefined) {
-    throw new InvalidMessageError('index has no digest')
+    throw new InvalidMessageError('cursor has no digest')
   }
   if (!Number.isFinite(receivedTime)) {
     throw new InvalidMessageError('received time is not finite')

@@ -170,7 +170,7 @@ export function decodeHistoryResponse(
     response
   } = readFields<EncodedHistoryRpc>(bytes, HistoryRpcFields, maxMessages)
   if (response === undefined && query !== undefined) {
-    throw new InvalidMessageError('history answer is a query')
+    throw new InvalidMessageError('expected a history response, but received a query')
   }
   return {
     requestId,
@@ -198,7 +198,7 @@ export function decodeHistoryIndex(bytes: Uint8Array): HistoryIndex {
     pubsubTopic = ''
   } = readFields<EncodedIndex>(bytes, IndexFields)
   if (digest === undefined) {
-    throw new InvalidMessageError('index has no digest')
+    throw new InvalidMessageError('cursor has no digest')
   }
   return { digest, receiverTime, senderTime, pubsubTopic }
 }

@@ -149,7 +149,7 @@ export function decodeWakuMessageKeyValue(bytes: Uint8Array): WakuMessageKeyValu
     WakuMessageKeyValueFields
   )
   if (messageHash?.length !== 32) {
-    throw new InvalidMessageError(`message hash of ${messageHash?.length ?? 0} bytes`)
+    throw new InvalidMessageError(`invalid message hash length (${messageHash?.length ?? 0} bytes)`)
   }
   return { messageHash, message, pubsubTopic }
 }

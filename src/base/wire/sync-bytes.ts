@@ -73,7 +73,7 @@ export class SyncReader {
   time(previous: bigint): bigint {
     const time = previous + this.varint()
     if (!isSyncTime(time)) {
-      throw new InvalidMessageError('a time in a sync payload exceeds 63 bits')
+      throw new InvalidMessageError('a timestamp in a sync payload exceeds 63 bits')
     }
     return time
   }
@@ -123,7 +123,7 @@ export function assertSyncTime(time: bigint): void {
 
 export function assertHash(hash: Uint8Array): void {
   if (hash.length !== HASH_BYTES) {
-    throw new InvalidArgumentError('hash', `must have ${HASH_BYTES} bytes`)
+    throw new InvalidArgumentError('hash', `must be ${HASH_BYTES} bytes long`)
   }
 }
 

@@ -30,7 +30,7 @@ const NO_RANGES = 0
 const RANGE_TYPES = ['skip', 'fingerprint', 'item-set'] as const
 /** Sorts before every hash. */
 const NO_HASH = /* @__PURE__ */ new Uint8Array()
-const UNPRINTABLE = 'a topic that is empty or unprintable'
+const UNPRINTABLE = 'an empty or unprintable topic'
 
 type Layout = SyncPayload['scope']['layout']
 
@@ -165,7 +165,7 @@ function readScope(
     const bytes = reader.view(reader.count(maxTopicBytes, 'bytes in a topic'))
     const topic = decodeText(bytes, 'a topic')
     if (!isTopic(topic)) {
-      throw new InvalidMessageError(UNPRINTABLE)
+      throw new InvalidMessageError(`a sync payload has ${UNPRINTABLE}`)
     }
     return topic
   }
@@ -232,7 +232,7 @@ function readRange(
         ? { ...bounds, type, fingerprint: reader.hash() }
         : { ...bounds, type: 'skip' }
   if (!isAscending(range)) {
-    throw new InvalidMessageError('a range of a sync payload is not ascending')
+    throw new InvalidMessageError('the ranges in a sync payload are not in ascending order')
   }
   return range
 }

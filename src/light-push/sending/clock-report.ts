@@ -18,8 +18,8 @@ export function findClockError(
   if (!report || !published.every(readReport)) {
     return undefined
   }
-  const advice = message.hasChosenTime ? 'the timestamp that you pass' : 'the clock of this device'
-  const reason = `${report[1]}, and stores allow 20 s; check ${advice}`
+  const advice = message.hasChosenTime ? 'the timestamp you passed' : "this device's clock"
+  const reason = `${report[1]}, but store nodes allow at most 20 s; check ${advice}`
   return new NotStoredError([toHex(message.info.messageHash)], reason)
 }
 

@@ -81,7 +81,7 @@ export function toEncoded(
   const checkAge = (): Error | undefined =>
     chosen === undefined && !message.ephemeral && ageMs() > MAX_AGE_MS
       ? new LimitExceededError(
-          'the message became too old to be stored while it waited for a node or a proof',
+          'the message became too old to be stored while waiting for a node or a proof',
           MAX_AGE_MS
         )
       : undefined
@@ -90,7 +90,7 @@ export function toEncoded(
     const mayBeLink = status === 'published' || message.payload.length >= LARGE_BYTES
     return ms > MAX_ARRIVAL_MS && mayBeLink && !message.ephemeral
       ? new LimitExceededError(
-          `the link may be too slow for this message: sending it took ${Math.round(ms / 1000)} s, and stores drop one that arrives after 20 s`,
+          `the connection may be too slow for this message: sending it took ${Math.round(ms / 1000)} s, and store nodes drop messages that take more than 20 s to arrive`,
           MAX_ARRIVAL_MS
         )
       : undefined

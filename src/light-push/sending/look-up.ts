@@ -92,7 +92,7 @@ export async function findInStore(
       return store.has(hashes, { within, exceptPeerIds, signal: request.signal, timeoutMs, ...own })
     }).finally(() => ended.abort(null))
     if (has.length < hashes.length) {
-      throw new InvalidArgumentError('store.has', 'must return an answer for each hash')
+      throw new InvalidArgumentError('store.has', 'must return one result per hash')
     }
     hashes.forEach((hash, index) => has[index] && found.add(hash))
   }

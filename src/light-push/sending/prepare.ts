@@ -42,7 +42,7 @@ export function checkMessage(
   { store }: LightPushComponents,
   settings: PushSettings
 ): WakuMessage {
-  assertObject('message', message)
+  assertObject('message', message, '{ contentTopic, payload }')
   assertObject('options', options)
   if (message.payload === undefined && 'data' in message) {
     throw new InvalidArgumentError(
@@ -70,7 +70,7 @@ export function checkMessage(
   if (confirm !== 'published' && !canConfirm) {
     throw new InvalidArgumentError(
       'confirm',
-      "can only be 'stored' with a store, as in new LightPushClient(node, { store }), and for a message that is not ephemeral"
+      "must be 'published' or 'stored'; 'stored' requires a non-ephemeral message and a store, as in new LightPushClient(node, { store })"
     )
   }
   warnAboutMessage(message, pubsubTopic)
@@ -94,13 +94,13 @@ export function encodeData(
   settings: PushSettings
 ): WakuMessage | Promise<WakuMessage> {
   assertCodec(options.codec, 'encode')
-  assertObject('message', message)
+  assertObject('message', message, '{ contentTopic, data }')
   const { data, contentTopic, timestamp, meta, ephemeral, ...others } = message
   // Sending the payload as it is could publish what the app means to encrypt.
   if (!('data' in message) || (others as Partial<OutgoingMessage>).payload !== undefined) {
     throw new InvalidArgumentError(
       'message.data',
-      'must be given instead of payload if there is a codec'
+      'must be used instead of message.payload when you pass a codec'
     )
   }
   const empty = { ...others, contentTopic, timestamp, meta, ephemeral, payload: new Uint8Array() }

@@ -398,7 +398,7 @@ export class Push {
     const current = this.#message
     const proofMs = this.#settings.proofs.proofMsSince(this.#startedAtMs)
     if (this.#needsProver && current === undefined && proofMs >= this.#timeLeftMs()) {
-      const message = 'the push has no time left for a proof'
+      const message = 'not enough time is left to generate a proof before the push times out'
       throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
     }
     const message = await this.#stamper.next((this.#route as Route).pubsubTopic, slot.turn.pace)

@@ -96,7 +96,7 @@ export class Route {
     }
     const cause = createUnservedError(peer, [this], this.#network)
     if (atServers instanceof Error) {
-      cause.message += `; another node has failed: ${atServers.message}`
+      cause.message += `; another node failed: ${atServers.message}`
     }
     const { message } = error as Error
     return Object.assign(error as Error, { message: `${message}; ${cause.message}`, cause })

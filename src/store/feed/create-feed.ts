@@ -53,7 +53,7 @@ export function createFeed<T>(
   options: FeedOptions<T>
 ): TwoWayFeed<T> {
   if (store && (typeof store.page !== 'function' || typeof store.follow !== 'function')) {
-    throw new InvalidArgumentError('store', 'must be a store client; pass new StoreClient(node)')
+    throw new InvalidArgumentError('store', 'must be a StoreClient; pass new StoreClient(node)')
   }
   const settings = toFeedSettings(criteria, options)
   const { initialPage } = options
@@ -105,7 +105,10 @@ export function toFeedSettings<T>(
   const checked = checkCall(criteria, options ?? {}, known)
   const { codec, pageSize = STORE_DEFAULTS.size, filter, strategy } = options ?? {}
   if (codec === undefined) {
-    throw new InvalidArgumentError('codec', 'is missing; pass one such as { codec: text() }')
+    throw new InvalidArgumentError(
+      'codec',
+      'is missing; pass one in the options, such as { codec: text() }'
+    )
   }
   assertCodec(codec, 'decode')
   assertInteger('pageSize', pageSize, 1, MAX_PAGE_LIMIT)

@@ -138,7 +138,7 @@ export class FeedReader<T> {
     running.throwIfAborted()
     if (newer !== undefined && !hasCaughtUp && this.#around === undefined) {
       warnOnce(
-        'the newest page has replaced an initialPage from far back in history; to stay at that page, also pass the `around` option'
+        'initialPage was far back in history, so the feed replaced it with the newest page; to stay on that page, also pass the around option'
       )
     }
     const list = new FeedList(page, askedAtMs)

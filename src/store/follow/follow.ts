@@ -1,6 +1,7 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { assertTimeoutMs, type Caller, Deadline } from '../../base/lib/async/deadline.ts'
+import { isPromise } from '../../base/lib/async/when-ready.ts'
 import { toHex } from '../../base/lib/bytes.ts'
 import { assertMethod } from '../../base/lib/checks.ts'
 import { report } from '../../base/lib/listeners.ts'
@@ -121,15 +122,21 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
  */
 export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undefined): void {
   if (criteria.timeEnd !== undefined) {
-    throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow() or a feed')
+    throw new InvalidArgumentError('criteria.timeEnd', 'cannot be used with follow() or a feed')
   }
   if (filter !== undefined) {
     if ('servicePeers' in Object(filter) && !('subscribe' in filter)) {
       throw new InvalidArgumentError('filter', 'is a light node; pass new FilterClient(node)')
     }
+    if (typeof filter?.subscribe !== 'function' && !isPromise(filter)) {
+      throw new InvalidArgumentError(
+        'filter',
+        'must be a FilterClient, which receives live messages; pass new FilterClient(node)'
+      )
+    }
     assertMethod('filter', filter, 'subscribe')
     if (criteria.contentTopics.length === 0) {
-      throw new InvalidArgumentError('filter', 'needs criteria.contentTopics')
+      throw new InvalidArgumentError('filter', 'requires criteria.contentTopics')
     }
   }
 }

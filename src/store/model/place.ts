@@ -60,7 +60,7 @@ export function toPlace(target: DecodedTarget, side: number, parameter: string):
     }
     if (isPosition(anchor)) {
       const problem =
-        'is a position, which only query and queryPages take; pass an anchor such as page.older'
+        'is a query position, which only query() and queryPages() accept; pass a cursor such as page.older'
       throw new InvalidArgumentError(parameter, problem)
     }
   } else {
@@ -74,6 +74,6 @@ export function toPlace(target: DecodedTarget, side: number, parameter: string):
   }
   throw new InvalidArgumentError(
     parameter,
-    'is not a valid anchor, Date or message; pass page.older or page.newer, or new Date(time)'
+    'is not a valid cursor, Date or message; pass message.anchor, page.older, page.newer or new Date(time)'
   )
 }

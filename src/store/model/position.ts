@@ -197,11 +197,14 @@ export function decodePosition(token: string, digest: string): WalkPosition {
   if (position === undefined) {
     throw new InvalidArgumentError(
       'position',
-      'is not a valid position: pass all of page.position, or undefined to start. An anchor goes to store.page, as before or after'
+      'is not valid; pass page.position unchanged, or undefined to start a new query (for a cursor, use the before or after option of store.page())'
     )
   }
   if (position.digest !== digest) {
-    throw new InvalidArgumentError('position', 'belongs to other criteria or another direction')
+    throw new InvalidArgumentError(
+      'position',
+      'comes from a query with different criteria or a different direction'
+    )
   }
   return position
 }

@@ -52,6 +52,8 @@ export async function countMatches(
       hasErrorCode(cause, 'ERR_NO_USABLE_PEER') &&
       cause.failures.length > 0 &&
       cause.failures.every(({ error }) => isUnsupported(error) && !isUnservedError(error))
-    throw isTooOld ? new UnsupportedError('no service node lists hashes', { cause }) : cause
+    throw isTooOld
+      ? new UnsupportedError('no service node supports listing message hashes', { cause })
+      : cause
   }
 }

@@ -172,7 +172,7 @@ export function chooseNode(
 ): Choice {
   const usable = candidates.filter((peer) => peerId === undefined || hasId(peer, peerId))
   if (usable.length === 0 && peerId !== undefined) {
-    const error = new ConnectionError('this peer is not among the service nodes')
+    const error = new ConnectionError('this peer is not one of the service nodes')
     throw new NoUsablePeerError([{ peerId, error }])
   }
   const version = findVersion(protocols, node?.protocol)
@@ -226,7 +226,7 @@ function selectVersionsWithoutCursor(
   }
   throw failures.all.length > 0
     ? failures.toError()
-    : new UnsupportedError('only the node that started this walk can continue it')
+    : new UnsupportedError('this query can only be resumed on the node that started it')
 }
 
 function isTransient(error: Error): boolean {

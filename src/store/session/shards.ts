@@ -53,7 +53,7 @@ export function withDoubt<Page extends MessagePage>(
     findUnserved(known, splitByShard(criteria, network), network).length > 0
   if (isInDoubt) {
     warnOnce(
-      'history may lack some shards, because a node has not answered in time; name the contentTopics that you need'
+      'history may be missing some shards because a node did not respond in time; specify the contentTopics you need'
     )
   }
   return isInDoubt ? toUnverifiable(page) : page
@@ -62,7 +62,7 @@ export function withDoubt<Page extends MessagePage>(
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */
 export function warnAboutUnserved({ pubsubTopic }: SubQuery): void {
   warnOnce(
-    `history may lack some topics, because no node says that it serves ${pubsubTopic}; add a node that does, or correct the option network`
+    `history may be missing some topics because no node reports serving ${pubsubTopic}; add a node that serves it, or correct the network option`
   )
 }
 

@@ -56,7 +56,7 @@ export const STORE_BETA2: StoreProtocol & StoreGeneration = {
     if (cursor === undefined || isSame(cursor, query.cursor)) {
       throw new ProtocolViolationError(
         'cursor',
-        `the cursor ${cursor ? 'does not move' : 'is missing'}`,
+        `the cursor ${cursor ? 'did not advance' : 'is missing'}`,
         peerId
       )
     }

@@ -48,7 +48,7 @@ export const STORE_BETA4: StoreProtocol & StoreGeneration = {
     }
     // go-waku answers some errors with an empty page. Old nodes repeat the cursor on the last page.
     if (messages.length > 0 && isSame(cursor, query.cursor)) {
-      throw new ProtocolViolationError('cursor', 'the cursor does not move', peerId)
+      throw new ProtocolViolationError('cursor', 'the cursor did not advance', peerId)
     }
     const isMore = messages.length > 0 && cursor !== undefined
     return {

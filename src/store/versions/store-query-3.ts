@@ -48,7 +48,11 @@ export const STORE_QUERY_3: StoreProtocol & StoreGeneration = {
       throw new ProtocolViolationError('request-id', 'the response is for another request', peerId)
     }
     if (cursor !== undefined && cursor.length !== 32) {
-      throw new ProtocolViolationError('cursor', `cursor of ${cursor.length} bytes`, peerId)
+      throw new ProtocolViolationError(
+        'cursor',
+        `invalid cursor length (${cursor.length} bytes)`,
+        peerId
+      )
     }
     return {
       entries: messages.map(toEntry),

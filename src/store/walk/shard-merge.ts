@@ -64,7 +64,7 @@ export class ShardMerge {
 
   /** Aborts pending requests. */
   async close(): Promise<void> {
-    this.#closing.abort(new ClosedError('the walk'))
+    this.#closing.abort(new ClosedError('the query'))
     await Promise.all(this.#shards.map(({ walk }) => walk.close()))
   }
 

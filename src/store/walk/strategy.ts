@@ -44,7 +44,7 @@ export interface WalkStrategy<Page extends MessagePage = MessagePage> {
 /** @throws an {@link InvalidArgumentError} if the value is not a strategy */
 export function assertStrategy(strategy: WalkStrategy | null): void {
   if (typeof strategy?.begin !== 'function') {
-    throw new InvalidArgumentError('strategy', 'must be a strategy, such as sources(2)')
+    throw new InvalidArgumentError('strategy', 'must be the result of a call such as sources(2)')
   }
 }
 
@@ -68,7 +68,7 @@ export class RunningWalk<Page extends MessagePage> {
   /** Aborts pending requests. */
   async close(): Promise<void> {
     this.deadline.close()
-    this.deadline.abort(new ClosedError('the walk'))
+    this.deadline.abort(new ClosedError('the query'))
     await this.#pages.return(undefined)
   }
 }

@@ -1,4 +1,5 @@
 import { InvalidArgumentError, TimeoutError } from '../../../errors.ts'
+import { noteString } from '../checks.ts'
 import { isOffline } from '../listeners.ts'
 import { OFFLINE } from '../offline.ts'
 import { after, type Cancel, monotonicNow } from './clock.ts'
@@ -161,7 +162,9 @@ export class Deadline implements Work {
     }
   }
 
-  abort(reason: unknown = new DOMException('no longer needed', 'AbortError')): void {
+  abort(
+    reason: unknown = new DOMException('the operation is no longer needed', 'AbortError')
+  ): void {
     if (!this.aborted) {
       this.aborted = true
       this.reason = reason
@@ -329,7 +332,7 @@ export function assertTimeoutMs(timeoutMs: number, parameter = 'timeoutMs'): voi
   if (typeof timeoutMs !== 'number' || !(timeoutMs > 0)) {
     throw new InvalidArgumentError(
       parameter,
-      'must be a positive number of milliseconds or Infinity'
+      `must be a positive number of milliseconds or Infinity${noteString(timeoutMs)}`
     )
   }
 }
