@@ -124,8 +124,8 @@ function toInteger(
   }
   const text = unwrap(given).normalize('NFKC')
   if (!/^\d{1,16}$/.test(text) || Number(text) > max) {
-    const hasNoRange = max === Number.MAX_SAFE_INTEGER && !/^\d+$/.test(text)
-    const expected = hasNoRange ? 'a whole number' : `an integer from 0 to ${max}`
+    // The options check the lower limits, which differ.
+    const expected = /^\d+$/.test(text) ? `at most ${max}` : 'a whole number'
     throw new UsageError(`--${name} must be ${expected}, not '${text}'`)
   }
   return Number(text)

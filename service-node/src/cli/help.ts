@@ -45,7 +45,7 @@ Archive
                                   (default: ${retention.maxCount})
   --retention-bytes <size>        maximum database size on disk, such as 10GB (default: unlimited)
 
-Access (unrestricted by default; peers listed with --peer are always allowed)
+Access (unrestricted by default; for peers listed with --peer, only --application applies)
   --application <name>            serve only content topics that start with /<name>/;
                                   may be repeated
   --origin <url>                  allow only web pages from this origin, such as

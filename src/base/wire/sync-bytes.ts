@@ -129,6 +129,6 @@ export function assertHash(hash: Uint8Array): void {
 
 export function assertLimit(count: number, limit: number, what: string): void {
   if (count > limit) {
-    throw new LimitExceededError(`more than ${limit} ${what}`, limit)
+    throw new LimitExceededError(`sync exceeded the limit of ${limit} ${what}`, limit)
   }
 }

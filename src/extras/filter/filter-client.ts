@@ -153,7 +153,7 @@ export class FilterClient {
 }
 
 function checkCriteria(criteria: FilterCriteria): FilterCriteria {
-  assertObject('criteria', criteria)
+  assertObject('criteria', criteria, '{ contentTopics: [topic] }')
   assertKnownKeys(criteria, ['contentTopics', 'pubsubTopic'], 'criteria.')
   const { contentTopics, pubsubTopic } = criteria
   if (pubsubTopic !== undefined) {
