@@ -26,7 +26,7 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
   if (typeof AbortSignal.any !== 'function') {
     throw new RlnError(
       'ERR_RLN_UNSUPPORTED',
-      'this browser lacks AbortSignal.any; update it, or load the polyfills from waku-light/docs/reference/platforms.md'
+      'this browser lacks AbortSignal.any; update the browser, or load the polyfills described in waku-light/docs/reference/platforms.md'
     )
   }
   if (!('subtle' in crypto)) {

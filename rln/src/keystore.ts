@@ -84,7 +84,10 @@ async function decryptAll(keystore: string | object, password: string): Promise<
   const opened: Credential[] = []
   for (const { crypto: encrypted } of entries) {
     if (encrypted.mac.length !== 64 || !encrypted.ciphertext || !encrypted.kdfparams.salt) {
-      throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore is corrupt: a required field is missing')
+      throw new RlnError(
+        'ERR_RLN_KEYSTORE',
+        'the keystore is corrupt: a required field is missing or invalid'
+      )
     }
     // A password from a file ends with a line break, and accents have two encodings.
     for (const spelling of new Set([password, password.trim(), password.trim().normalize()])) {

@@ -271,7 +271,7 @@ export class WakuNode implements LightNode {
   readonly #getSession = async (): Promise<Session> => {
     await this.#changing
     if (this.#session === undefined) {
-      throw new ClosedError('call start() first: the node')
+      throw reword(new ClosedError('the node'), 'the node is not running; call start() first')
     }
     return this.#session
   }

@@ -60,7 +60,7 @@ export async function runScripts(parts: readonly Part[], onStart: () => void): P
     const installed = readInstalled(app)
     if (original?.unpacked === undefined) {
       console.log(
-        `\nInstalling the dependencies of ${app.root} for the first time, with install scripts enabled`
+        `\nThe dependencies of ${app.root} were not installed. Installing them with install scripts enabled`
       )
       onStart()
       await installWithScripts(app, installed)

@@ -48,7 +48,7 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
   ]
   if (moved.length > 0) {
     throw new Error(
-      `${toList('Switching would change the versions of other packages:', moved).trimStart()}\nPin the versions you want in ${join(app.root, 'package.json')} and try again.`
+      `${toList('Switching would change the versions of other packages:', moved).trimStart()}\nAdd these packages to ${join(app.root, 'package.json')} at the versions you want, then try again.`
     )
   }
   const added = [...locked].filter((id) => !original.locked.has(id))
@@ -59,14 +59,14 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
     console.log(`\n${lockName}: ${added.length} ${noun} added, ${removed.length} removed.`)
   }
   if (original.outdated.length > 0) {
-    const title = `Warning: ${lockName} was out of sync with package.json, so these packages were replaced or removed:`
+    const title = `Warning: ${lockName} was out of sync with a package.json file, so these packages were replaced or removed:`
     console.log(toList(title, original.outdated))
   }
   console.log(
     original.isComplete || lost.length === 0
       ? 'The other locked versions are unchanged.'
       : toList(
-          'Warning: the install failed before the switch, so check that you do not need these removed packages:',
+          'Warning: the dependencies could not be installed before the switch. Check that you do not need these packages, which were removed:',
           lost
         )
   )

@@ -91,7 +91,7 @@ export async function createIndexedDbArchive(
   }
   if (unwrap(name) !== name) {
     warnOnce(
-      'the archive name contains stray whitespace or quotes, so it opens a different database from the same name without them'
+      'the archive name contains stray whitespace or quotes; they count as part of the name, so it refers to a different database'
     )
   }
   const { archive, runner } = await openArchiveStore(name, {

@@ -160,7 +160,7 @@ export async function openEnvelope(
       ? decryptAsymmetric(payload, privateKey as Uint8Array, publicKey, known?.shared)
       : decryptSymmetric(payload, key))
   } catch (cause) {
-    const error = new DecryptionError('wrong key, or the message was altered', { cause })
+    const error = new DecryptionError('the key is wrong, or the message was altered', { cause })
     // Many recipients share a topic, each with their own key pair. The members of a room share one key.
     throw Object.assign(error, { isForOthers: key === undefined })
   }

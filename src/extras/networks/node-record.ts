@@ -125,7 +125,7 @@ function fromBase64(text: string): Uint8Array {
   try {
     return fromString(text.slice('enr:'.length), 'base64url')
   } catch (cause) {
-    throw new InvalidMessageError('the node record is not base64url', { cause })
+    throw new InvalidMessageError('the node record is not valid base64url', { cause })
   }
 }
 

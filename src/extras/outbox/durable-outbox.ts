@@ -113,7 +113,7 @@ export class DurableOutbox {
     const entry = { ...checked.entry, ...(relation && { relation }) }
     const added = this.#entries.get(id) ?? (await this.#add({ ...checked, entry }))
     if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
-      throw new InvalidArgumentError('id', 'belongs to a different message')
+      throw new InvalidArgumentError('id', 'is already used by a different message')
     }
     if (isDeletion(added) && this.#queues === undefined) {
       await this.#markHeld(added).catch(() => {}) // The notification has to do then.

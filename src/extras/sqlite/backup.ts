@@ -50,7 +50,7 @@ function assertTarget(path: string, sourceId: string): void {
   if (SIDE_FILES.some((ending) => path.endsWith(ending))) {
     throw new InvalidArgumentError(
       'target',
-      `must not end in ${SIDE_FILES.join(', ')}, which SQLite uses for its own files`
+      `must not end in a suffix that SQLite uses for its own files (${SIDE_FILES.join(', ')})`
     )
   }
   if (existsSync(path) && toFileId(path) === sourceId) {

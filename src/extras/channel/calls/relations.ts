@@ -71,7 +71,7 @@ export class Relations<T> {
     const kind = settings.deletion?.changeOf(content.data)
     if (kind !== undefined && !content.signer?.length) {
       warnOnce(
-        'readers ignore edits and deletions that are not signed; use encrypted(codec, { key, signingKey })'
+        'recipients ignore unsigned edits and deletions; use encrypted(codec, { key, signingKey })'
       )
     }
     if (entry !== undefined && toKey(entry) !== key) {

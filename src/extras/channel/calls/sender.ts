@@ -218,7 +218,7 @@ export class Sender<T> {
       return await this.#encodeWithin(data, ephemeral, limit)
     } catch (error) {
       if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
-        error.message += `; if the nodes allow more, raise ${limit === network ? 'network' : 'options'}.maxMessageBytes`
+        error.message += `; if the nodes accept larger messages, raise ${limit === network ? 'network' : 'options'}.maxMessageBytes`
       }
       throw error
     }
