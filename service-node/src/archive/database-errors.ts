@@ -13,7 +13,7 @@ const ADVICE: Readonly<Record<number | string, string>> = {
   [SQLITE_READONLY]:
     'Give the node write access to the file and its directory, then restart the node',
   [SQLITE_IOERR]: 'The disk may be full, over quota, read-only or faulty',
-  [SQLITE_CANTOPEN]: 'Make sure that the directory exists and the node can write to it',
+  [SQLITE_CANTOPEN]: 'Specify a file in an existing directory that the node can write to',
   25006: 'Connect to the primary server and turn off default_transaction_read_only',
   42501:
     'The role needs SELECT, INSERT, UPDATE and DELETE on the messages and marks tables. If they do not exist yet, make the role the owner of the database'

@@ -66,7 +66,7 @@ export async function removeMessages(
     }
   } catch (cause) {
     signal?.throwIfAborted()
-    const progress = count > 0 && !dryRun ? ` (${count} already removed)` : ''
+    const progress = count > 0 && !dryRun ? ` (${count} removed before the error)` : ''
     throw toDatabaseError(`cannot remove messages${progress}`, cause)
   }
   return { count, notFound: [...notFound] }

@@ -39,5 +39,5 @@ export async function runBackup(args: readonly string[]): Promise<string> {
   }
   const { backUp } = await import('../archive/sqlite-backup.ts')
   const count = backUp(source, target)
-  return `${target} has ${count} ${count === 1 ? 'message' : 'messages'}`
+  return `backed up ${count} ${count === 1 ? 'message' : 'messages'} to ${target}`
 }

@@ -125,7 +125,8 @@ function toInteger(
   const text = unwrap(given).normalize('NFKC')
   if (!/^\d{1,16}$/.test(text) || Number(text) > max) {
     // The options check the lower limits, which differ.
-    const expected = /^\d+$/.test(text) ? `at most ${max}` : 'a whole number'
+    const limit = max < Number.MAX_SAFE_INTEGER ? ` up to ${max}` : ''
+    const expected = /^\d+$/.test(text) ? `at most ${max}` : `a whole number${limit}`
     throw new UsageError(`--${name} must be ${expected}, not '${text}'`)
   }
   return Number(text)

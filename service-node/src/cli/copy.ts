@@ -9,8 +9,8 @@ const DESCRIPTION = `Adds the messages from one database to another. Each can be
 Put passwords in PGPASSWORD or ~/.pgpass so that they don't show up in ps.
 
 The source is not modified, and nodes that use it can keep running. The target receives every
-message that was acknowledged before the command started. If the target is an SQLite file, stop the
-node that uses it first.
+message that was acknowledged before the command started. If the target is an SQLite file, first
+stop any node that uses it.
 
 The command only adds missing messages, so you can run it again after an interruption, or after
 stopping the nodes that use the source.`
@@ -51,5 +51,7 @@ export async function runCopy(
 }
 
 function formatProgress({ done, total }: CopyProgress): string {
-  return `${done}${total === undefined ? '' : ` of ${Math.max(total, done)}`} messages processed`
+  const count = Math.max(total ?? 0, done)
+  const messages = `${count} ${count === 1 ? 'message' : 'messages'}`
+  return `${total === undefined ? '' : `${done} of `}${messages} processed`
 }

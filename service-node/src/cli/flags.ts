@@ -154,7 +154,7 @@ function explain(problem: string, args: readonly string[]): string {
     return problem
   }
   if (ALWAYS_ON.includes(name)) {
-    return `${problem}. This feature is always on, so you can omit the flag`
+    return `${problem}. This feature is always on, so remove the flag`
   }
   const flag = findFlag(name)
   return `${problem}. ${flag === undefined ? 'See --help' : `Did you mean --${flag}?`}`

@@ -38,14 +38,14 @@ Network
   --tls-key <file>                private key for the TLS certificate (PEM)
 
 Archive
-  --database <file|url>           SQLite file, or a postgres:// URL that several nodes can share
-                                  (default: in memory)
+  --database <file|url>           SQLite file for a single node, or a postgres:// URL that
+                                  several nodes can share (default: in memory)
   --retention-hours <n>           how many hours to keep messages, or 'unlimited' (default: ${retention.maxAgeMs / 3_600_000})
   --retention-count <n>           maximum number of messages to keep, or 'unlimited'
                                   (default: ${retention.maxCount})
   --retention-bytes <size>        maximum database size on disk, such as 10GB (default: unlimited)
 
-Access (unrestricted by default; for peers listed with --peer, only --application applies)
+Access (unrestricted by default)
   --application <name>            serve only content topics that start with /<name>/;
                                   may be repeated
   --origin <url>                  allow only web pages from this origin, such as
@@ -54,6 +54,7 @@ Access (unrestricted by default; for peers listed with --peer, only --applicatio
   --budget-messages <n/t>         number of messages each IP address may push, such as 5000/1h
   --budget-bytes <size/t>         amount of data each IP address may push, such as 50MB/1h
   With any of these except --origin, the node relays and syncs only with peers listed with --peer.
+  Those peers are exempt from the restrictions, except that --application applies to their pushes.
 
 Sync and resume
   --sync                          sync the archive with other nodes

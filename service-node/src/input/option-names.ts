@@ -53,7 +53,7 @@ export function warnAboutUnknownOptions(options: unknown, shape: unknown = SHAPE
   const names = [...known.keys()]
   if (typeof options !== 'object') {
     if (options !== true) {
-      warnOnce(`${path.slice(0, -1)} should be an object with ${names.join(', ')}`)
+      warnOnce(`${path.slice(0, -1)} should be an object. Valid options: ${names.join(', ')}`)
     }
     return
   }

@@ -14,6 +14,6 @@ export function describeRefusal(origin: string): string {
     return 'rejected a page whose origin cannot be listed with --origin, such as a sandboxed frame or a local file in Firefox. If the page is yours, serve it from a web server'
   }
   return origin === 'file://'
-    ? 'rejected a page loaded from a local file. If it is your desktop app, allow it with --origin file:// and note that this allows any local file opened in Chromium or Electron'
+    ? 'rejected a page loaded from a local file. If it is your desktop app, pass --origin file:// to allow it. Note that this also allows any other local file opened in Chromium or Electron'
     : 'rejected a page from an unlisted origin. If the page is yours, add its origin with --origin'
 }

@@ -76,7 +76,7 @@ export class Reconnector {
     }
     if (!signal.aborted && ++this.#ownAddresses === this.#loops.length) {
       const text =
-        "every --peer address has this node's own peer id. If one of them is a different machine, give that machine its own --key-file"
+        'every --peer address leads to this node or to one with the same peer id. If one of them is a different machine, give that machine its own --key-file'
       logger.warn({}, text)
     }
   }

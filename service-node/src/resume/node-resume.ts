@@ -93,10 +93,7 @@ export class NodeResume {
         await resume.follow({ signal })
       } catch (error) {
         if (!signal.aborted) {
-          faults.error(
-            { reason: errorMessage(error) },
-            'fetching missed messages failed; restarting'
-          )
+          faults.error({ reason: errorMessage(error) }, 'failed to fetch missed messages; retrying')
           await delay(RETRY_MS, undefined, { signal }).catch(() => {})
         }
       }
