@@ -81,7 +81,7 @@ export const ERROR_CODES = {
       'a response was too large, a count was too high, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
-      'request less at a time, or raise the limit if it is configurable; `limit` has its current value'
+      'request less at a time, or raise the limit if it is configurable; `limit` is the current value'
   },
   ERR_TIMEOUT: {
     cause: 'the call, or one step of it, took too long',
@@ -100,7 +100,7 @@ export const ERROR_CODES = {
   },
   ERR_NOT_STORED: {
     cause:
-      "there is no confirmation that a store node has a pushed message, a channel's messages or a file's parts",
+      "a pushed message, a channel's messages or a file's parts have not been confirmed as stored",
     retryHelps: true,
     whatToDo:
       "in a channel, call `retry` for the failed messages in `ids`, then `flush` again; for a push or a file, check the device's clock"
@@ -389,7 +389,7 @@ export class ClosedError extends WakuLightError {
   constructor(what?: string) {
     super(
       what === undefined
-        ? 'the light node is closed; await your last call before you close it'
+        ? 'the light node is closed; close it only after your last call has finished'
         : `${what} is closed`
     )
   }

@@ -56,7 +56,7 @@ export async function prepareProver(
 ): Promise<void> {
   const waitUntilMs = toWaitUntilMs(await proof?.prepare?.({ signal, nowMs }))
   if (waitUntilMs !== undefined) {
-    const error = new LimitExceededError('the rate limit proof quota is used up', 0)
+    const error = new LimitExceededError('the quota for rate limit proofs is used up', 0)
     throw Object.assign(error, { waitUntilMs })
   }
 }

@@ -6,7 +6,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^E(HOST|NET)UNREACH$/, 'there is no route to the host'],
   [/^(ETIMEDOUT|UND_ERR_\w+_TIMEOUT)$/, 'the host did not respond'],
   [/^UND_ERR_SOCKS5_REPLY_\d/, 'the proxy could not connect to the node'],
-  [/^UND_ERR_SOCKS5_AUTH/, 'the proxy needs a valid user name and password'],
+  [/^UND_ERR_SOCKS5_AUTH/, 'the proxy needs a valid username and password'],
   [/^UND_ERR_SOCKS5_VERSION$/, 'the proxy does not support SOCKS5'],
   [/^CERT_HAS_EXPIRED$/, 'the certificate has expired'],
   [/^CERT_NOT_YET_VALID$/, 'the certificate is not valid yet'],
@@ -17,7 +17,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^ERR_SSL_/, 'the TLS handshake failed'],
   [
     /^(ECONNRESET|EPIPE|UND_ERR_SOCKET|HPE_\w+)$/,
-    'the server sent no HTTP response, so the node may be full, this may be its TCP port, or ws:// and wss:// may be mixed up'
+    "the server sent no HTTP response; check that this is the node's WebSocket port, that the scheme (ws:// or wss://) is right, and that the node is not full"
   ]
 ]
 
@@ -74,5 +74,5 @@ function describeStatus(status: number): string {
   }
   return status >= 500
     ? 'the server is overloaded, or is a proxy that cannot reach the node'
-    : "the server did not accept a WebSocket, so the path is wrong or this is the node's admin port"
+    : "the server rejected the WebSocket upgrade; the path may be wrong, or this may be the node's admin port"
 }

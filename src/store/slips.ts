@@ -80,6 +80,6 @@ function findCure(
   }
   return (
     name &&
-    `the ${name} option${name === key ? ' in the options argument, after the criteria' : ''}`
+    `the ${name} option${name === key ? ', which goes in the argument after the criteria' : ''}`
   )
 }

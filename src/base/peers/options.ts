@@ -197,7 +197,7 @@ function toNetwork(network: Network): Network {
     throw new InvalidArgumentError('network.discovery', 'must be an array such as [dnsList(url)]')
   }
   if (!((maxMessageBytes ?? 1) > 0)) {
-    throw new InvalidArgumentError('network.maxMessageBytes', 'must be a number of bytes')
+    throw new InvalidArgumentError('network.maxMessageBytes', 'must be a positive number of bytes')
   }
   return {
     ...network,

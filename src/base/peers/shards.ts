@@ -94,7 +94,7 @@ export function createUnservedError(
 ): UnsupportedError {
   const topics = [...new Set(requests.map(({ pubsubTopic }) => pubsubTopic))]
   return new UnsupportedError(
-    `${UNSERVED} ${topics.join(', ')} (its shards in cluster ${clusterId} are ${shards.join(', ')}); connect to a node that does, or ${SET_NETWORK}`
+    `${UNSERVED} ${topics.join(', ')} (it reports only ${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')} of cluster ${clusterId}); connect to a node that does, or ${SET_NETWORK}`
   )
 }
 

@@ -49,7 +49,7 @@ export function decodeWakuMessage(bytes: Uint8Array): WakuMessage {
   } = readFields<EncodedWakuMessage>(bytes, WakuMessageFields)
   if (meta !== undefined && meta.length > MAX_META_BYTES) {
     throw createDefectError(
-      `the meta field has ${meta.length} bytes, but the limit is ${MAX_META_BYTES}`,
+      `the meta field is ${meta.length} bytes long, but the limit is ${MAX_META_BYTES}`,
       { kind: 'too-long', field: 'meta' }
     )
   }

@@ -107,7 +107,7 @@ export function decodeHistoryQueryBeta2(
   const { requestId, query } = readFields<EncodedHistoryRpc>(bytes, HistoryRpcFields, maxTopics)
   if (requestId === undefined || query === undefined) {
     throw new InvalidMessageError(
-      `history query has no ${requestId === undefined ? 'request id' : 'query'}`
+      `history request has no ${requestId === undefined ? 'request_id' : 'query'} field`
     )
   }
   return { requestId, topics: query.topics, ...toPagingInfo(query.pagingInfo ?? {}) }
@@ -171,7 +171,7 @@ export function decodeHistoryIndexBeta2(bytes: Uint8Array): HistoryIndexBeta2 {
     throw new InvalidMessageError('cursor has no digest')
   }
   if (!Number.isFinite(receivedTime)) {
-    throw new InvalidMessageError('received time is not finite')
+    throw new InvalidMessageError("the cursor's received time is not a finite number")
   }
   return { digest, receivedTime }
 }

@@ -106,7 +106,7 @@ export function decodeHistoryQuery(
   )
   if (requestId === undefined || query === undefined) {
     throw new InvalidMessageError(
-      `history query has no ${requestId === undefined ? 'request id' : 'query'}`
+      `history request has no ${requestId === undefined ? 'request_id' : 'query'} field`
     )
   }
   const { pubsubTopic, contentFilters, pagingInfo, startTime, endTime } = query

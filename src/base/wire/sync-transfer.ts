@@ -84,7 +84,7 @@ export function decodeTransfer(
   assertLimit(bytes.length, maxBytes, 'bytes in a frame')
   const { first, second } = readFields<Partial<EncodedTransfer>>(bytes, TRANSFER_FIELDS)
   if (first === undefined || second === undefined) {
-    throw new InvalidMessageError('a transfer has no topic or no message')
+    throw new InvalidMessageError('a sync transfer is missing its topic or message')
   }
   const [topic, message] =
     second[0] === SLASH && first[0] !== SLASH ? [second, first] : [first, second]

@@ -232,7 +232,7 @@ function readRange(
         ? { ...bounds, type, fingerprint: reader.hash() }
         : { ...bounds, type: 'skip' }
   if (!isAscending(range)) {
-    throw new InvalidMessageError('the ranges in a sync payload are not in ascending order')
+    throw new InvalidMessageError('a sync range has bounds or items that are out of order')
   }
   return range
 }

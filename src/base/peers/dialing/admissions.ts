@@ -13,8 +13,8 @@ const TURNED_AWAY = 'the node closes the connection right after the handshake'
 const FULL = `${TURNED_AWAY}; it may be full`
 /** `waku-light-sdk` prints this warning because it names the `privateKey` option. */
 export const LOCKED_OUT =
-  `${TURNED_AWAY}; it may be full, or still hold another connection with this peer id, which can last 16 minutes after a network ` +
-  'switch. To reconnect now, leave out privateKey, or give your own libp2p a new key'
+  `${TURNED_AWAY}; it may be full, or still have another connection from this peer id (for up to 16 minutes after a network ` +
+  'switch); to reconnect now, omit privateKey or, if you use your own libp2p, give it a new key'
 
 /** The other keys of a light node that the app has given no key. */
 export interface KeyChanger {
