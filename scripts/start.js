@@ -82,7 +82,7 @@ try {
   const name = `demo-${id}`
   printLink(chatUrl, { room: name, nick: 'Ada', node: pushAddress })
   printLink(chatUrl, { room: name, nick: 'Grace', node: readAddress })
-  console.log('Or edit a shared text in two windows:\n')
+  console.log('Or edit a shared document in two windows:\n')
   printLink(textUrl, { name, node: pushAddress })
   printLink(textUrl, { name, node: readAddress })
   console.log('Or open a support inbox, which shows a link to share with visitors:\n')

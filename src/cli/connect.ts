@@ -2,7 +2,7 @@ import type { NetworkConfig } from '../base/message/index.ts'
 import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
 import { createLightNode, type LightNode } from '../node/index.ts'
 import type { Context } from './context.ts'
-import { describeError } from './failures.ts'
+import { describeError, namesNode } from './failures.ts'
 import type { Target } from './target.ts'
 
 /** A light node that has reached a service node. */
@@ -60,8 +60,8 @@ async function dialAny(
         ? error.failures
         : [{ peerId: addresses[index] ?? '', error }]
     )
-    throw new Error(
-      `cannot connect: ${describeError(new NoUsablePeerError(failures))}. Run "waku-light check" for details`
-    )
+    const error = new NoUsablePeerError(failures)
+    const prefix = namesNode(error) ? '' : 'cannot connect: '
+    throw new Error(`${prefix}${describeError(error)}. Run "waku-light check" for details`)
   }
 }

@@ -42,6 +42,13 @@ export function isRefusal(error: unknown): boolean {
   )
 }
 
+/** True if an error's message already says which address could not be reached. */
+export function namesNode(error: Error): boolean {
+  return hasErrorCode(error, 'ERR_NO_USABLE_PEER')
+    ? error.failures.some((failure) => namesNode(failure.error))
+    : 'namesNode' in error
+}
+
 /** Describes an error for the user. The text may hold a node's words, so it still has to be escaped. */
 export function describeError(error: unknown): string {
   if (hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 403) {
@@ -53,11 +60,22 @@ export function describeError(error: unknown): string {
   if (hasErrorCode(error, 'ERR_NO_USABLE_PEER') && error.failures.length > 0) {
     const { failures } = error
     const describe = ({ peerId, error: cause }: (typeof failures)[number]): string =>
-      `${failures.length > 1 ? `${peerId}: ` : ''}${describeError(cause)}`
+      failures.length === 1 || namesNode(cause) || cause.message.includes(peerId)
+        ? describeError(cause)
+        : `${peerId}: ${describeError(cause)}`
     return [...new Set(failures.map(describe))].join('; ')
   }
-  return (error instanceof Error ? error.message : String(error)).replace(
-    SET_NETWORK,
-    'pass --cluster-id with either --shard or --shard-count'
-  )
+  if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
+    return `message of ${error.sizeBytes} bytes exceeds the limit of ${error.limitBytes} bytes`
+  }
+  return toFlagAdvice(error instanceof Error ? error.message : String(error))
+}
+
+/** Rewrites the library's advice about its options in terms of the command's flags. */
+export function toFlagAdvice(text: string): string {
+  return text
+    .replace(SET_NETWORK, 'pass --cluster-id with either --shard or --shard-count')
+    .replace('correct the network option', 'correct --network, --shard-count or --shard')
+    .replace('the contentTopics', 'the content topics')
+    .replace(/(leave out|omit) privateKey\b.*/, 'omit --peer-key-file and WAKU_LIGHT_PEER_KEY')
 }

@@ -4,7 +4,7 @@ import { UsageError } from './failures.ts'
 /** The commands, with their arguments and what they do. */
 export const COMMANDS = {
   check: ['[ADDRESS...]', 'diagnose a service node and suggest fixes'],
-  pub: ['TOPIC [PAYLOAD]', 'publish a message (from stdin if PAYLOAD is omitted or -)'],
+  pub: ['TOPIC [PAYLOAD]', 'publish a message (from stdin if PAYLOAD is omitted or "-")'],
   sub: ['TOPIC...', 'print new messages, including any sent during an outage'],
   history: ['[TOPIC...]', 'print stored messages, oldest first']
 } as const

@@ -11,7 +11,7 @@ import {
 } from '../store/index.ts'
 import { withConnection } from './connect.ts'
 import type { Context } from './context.ts'
-import { describeError, EXIT, isRefusal, OutputClosed, UsageError } from './failures.ts'
+import { describeError, EXIT, isRefusal, namesNode, OutputClosed, UsageError } from './failures.ts'
 import { assertAtMostOne, type CommandLine, readInteger } from './flags.ts'
 import { readCipher } from './keys.ts'
 import { Printer, weigh } from './printer.ts'
@@ -215,7 +215,8 @@ function summarize(
     )
   }
   for (const [name, error] of dropped) {
-    terminal.warn(`messages may be missing because ${name} failed: ${describeError(error)}`)
+    const node = namesNode(error) ? 'a node' : name
+    terminal.warn(`messages may be missing because ${node} failed: ${describeError(error)}`)
   }
   if (damagedCount > 0) {
     terminal.warn(

@@ -13,6 +13,9 @@ export interface PushReport extends PushResult {
 /** How our service node identifies itself. */
 const OUR_AGENT = 'waku-light-service-node'
 
+/** Replaces the library's hint, which names an option that the command does not have. */
+const NEEDS_PROOF = 'this network requires a rate limit proof, which this command cannot generate'
+
 /** Adds the problem to a result. Needs the light node while it is still connected. */
 export async function explainPush(node: LightNode, result: PushResult): Promise<PushReport> {
   const { status, attempts, hint } = result
@@ -25,7 +28,9 @@ export async function explainPush(node: LightNode, result: PushResult): Promise<
     return { ...result, problem: describeRefusal(last.statusDesc) }
   }
   const advice =
-    last?.reason === 'not-relayed' ? adviseOnRelay(await isOurNode(node, last.peerId)) : hint
+    last?.reason === 'not-relayed'
+      ? adviseOnRelay(await isOurNode(node, last.peerId))
+      : hint && NEEDS_PROOF
   const reason: unknown =
     error ?? last?.error ?? last?.statusDesc ?? last?.reason ?? 'no node was contacted'
   return { ...result, problem: `${describeError(reason)}${advice ? ` (${advice})` : ''}` }

@@ -153,7 +153,7 @@ async function explainSilence(
       (await explainAdminPort({ ...route, isSecure: false }, signal)) ??
       new Fault(
         'the port does not speak TLS',
-        'Use ws:// instead of wss://, or the port that has the certificate.'
+        "Use ws:// instead of wss://, or use the node's TLS port."
       )
     )
   }
@@ -199,10 +199,7 @@ function checkCertificate(socket: TLSSocket, host: string): string {
     )
   }
   if (code === 'CERT_NOT_YET_VALID') {
-    throw new Fault(
-      `the certificate is not valid before ${from}`,
-      'Check the clock of this machine.'
-    )
+    throw new Fault(`the certificate is not valid before ${from}`, "Check this machine's clock.")
   }
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     throw new Fault(
@@ -246,11 +243,11 @@ async function explainStatus(
     return headers['content-type'] === undefined
       ? fault(
           'the node has too many connections from this IP address',
-          'Raise --max-connections-per-address. Behind a proxy, check that it sets X-Forwarded-For.'
+          'Raise --max-connections-per-address on the node. If it is behind a proxy, check that the proxy sets X-Forwarded-For.'
         )
       : fault(
           'the server is up, but is receiving too many requests from this IP address',
-          "Try again later, or raise the proxy's limit. In nginx, that is limit_req."
+          "Try again later, or raise the proxy's rate limit (limit_req in nginx)."
         )
   }
   if (statusCode >= 500) {
