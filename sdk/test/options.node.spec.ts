@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { WAKU_NETWORK } from 'waku-light/networks'
 import * as sdk from 'waku-light-sdk'
 import { findPort } from '../../scripts/lib/ports.ts'
-import { LOCKED_OUT } from '../../src/base/peers/dialing/admissions.ts'
+import { USE_NEW_KEY } from '../../src/base/lib/shared-texts.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { getShared } from '../src/bootstrap.ts'
 import { toSettings } from '../src/options.ts'
@@ -39,9 +39,9 @@ describe('the options of waku-light-sdk', () => {
     logger?.warn('service node fails', {
       durationMs: 9,
       outcome: 'failed',
-      reason: LOCKED_OUT
+      reason: USE_NEW_KEY
     })
-    expect(warnings.join()).to.include(LOCKED_OUT).and.not.include('silent')
+    expect(warnings.join()).to.include(USE_NEW_KEY).and.not.include('silent')
   })
 
   // Only the settings, because a node would contact the network.

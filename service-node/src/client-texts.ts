@@ -12,18 +12,18 @@ export const REFUSALS = {
     'this node only accepts queries that specify content topics or hashes'
   ],
   'long-search': [403, 'the query would scan too much unrelated history; specify content topics'],
-  authorize: [403, 'this client is not allowed to do that'],
+  authorize: [403, 'this client is not allowed to make this request'],
   // Channels take "check permissions" as a reason to register their peer id again.
   'authorize-down': [503, 'the node cannot check permissions right now; try again later'],
   // Clients match "check whether".
-  'authorize-failed': [403, 'the node could not check whether this client is allowed to do that'],
+  'authorize-failed': [403, 'the node could not check whether this client may make this request'],
   validate: [400, "this node does not accept the message's content"],
   'validate-down': [503, 'the node cannot validate messages right now; try again later'],
   removed: [400, "this node's operator has removed the message"],
   // Clients match "budget".
   budget: [429, 'this IP address has used up its budget; try again later'],
   // Clients match "too many requests".
-  busy: [429, 'the node is checking too many requests; try again later']
+  busy: [429, 'too many requests are waiting to be checked; try again later']
 } as const
 
 /** Light push 2 has no status codes, so one of these prefixes stands in for each. Clients match all of them. */

@@ -125,8 +125,13 @@ export class RunningNode {
       () => watch.admit(connection),
       (error: unknown) => {
         if (!(error instanceof PeerLeftError)) {
+          // That error's message advises a client.
+          const reason =
+            error instanceof ClusterMismatchError
+              ? `the peer is in cluster ${error.remoteClusterId ?? '(not reported)'}, not in cluster ${error.clusterId}`
+              : errorMessage(error)
           faults.info(
-            { peerId: connection.remotePeer.toString(), reason: errorMessage(error) },
+            { peerId: connection.remotePeer.toString(), reason },
             error instanceof ClusterMismatchError
               ? 'disconnected a peer that is in a different cluster. If the peer is yours, check --cluster-id'
               : 'peer disconnected'

@@ -1,4 +1,4 @@
-import { SET_NETWORK } from '../base/lib/shared-texts.ts'
+import { SET_NETWORK, USE_NEW_KEY } from '../base/lib/shared-texts.ts'
 import { hasErrorCode } from '../errors.ts'
 
 /** Exit codes, apart from those of signals. */
@@ -68,14 +68,7 @@ export function describeError(error: unknown): string {
   if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
     return `message of ${error.sizeBytes} bytes exceeds the limit of ${error.limitBytes} bytes`
   }
-  return toFlagAdvice(error instanceof Error ? error.message : String(error))
-}
-
-/** Rewrites the library's advice about its options in terms of the command's flags. */
-export function toFlagAdvice(text: string): string {
-  return text
+  return (error instanceof Error ? error.message : String(error))
     .replace(SET_NETWORK, 'pass --cluster-id with either --shard or --shard-count')
-    .replace('correct the network option', 'correct --network, --shard-count or --shard')
-    .replace('the contentTopics', 'the content topics')
-    .replace(/(leave out|omit) privateKey\b.*/, 'omit --peer-key-file and WAKU_LIGHT_PEER_KEY')
+    .replace(USE_NEW_KEY, 'omit --peer-key-file and WAKU_LIGHT_PEER_KEY')
 }

@@ -4,7 +4,7 @@ import { fstatSync } from 'node:fs'
 import { constants } from 'node:os'
 import { after } from '../base/lib/async/clock.ts'
 import { delay } from '../base/lib/async/deadline.ts'
-import { Interrupt, toFlagAdvice, UsageError } from './failures.ts'
+import { Interrupt, UsageError } from './failures.ts'
 import { run } from './run.ts'
 
 /** How long the command may take to report and flush after Ctrl-C, in milliseconds. */
@@ -30,11 +30,6 @@ export async function main(args: readonly string[]): Promise<never> {
       after(GRACE_MS, () => exit(interrupt.exitCode))
     })
   }
-  /* eslint-disable no-console -- the library writes its warnings to the console */
-  const { warn } = console
-  console.warn = (...parts: unknown[]) =>
-    warn(...parts.map((part) => (typeof part === 'string' ? toFlagAdvice(part) : part)))
-  /* eslint-enable no-console */
   const { stdout, stderr, env } = process
   const { signal } = interrupted
   const exitCode = await run(args, { openStdin, stdout, stderr, env, signal })

@@ -139,7 +139,7 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   await parser.close()
   const unusable = peers.find(({ multiaddrs }) => multiaddrs.length === 0)
   if (unusable !== undefined) {
-    const [problem] = unusable.error?.message.replace(/; [^;]*dnsList.*/, '').split(TRY_URL) ?? []
+    const [problem] = unusable.error?.message.split(TRY_URL) ?? []
     throw new UsageError(
       `cannot use ${source} ${problem}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a WebSocket`
     )

@@ -1,6 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../../../errors.ts'
 import { Deadline, delay, withSignals } from '../../lib/async/deadline.ts'
+import { USE_NEW_KEY } from '../../lib/shared-texts.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Peer } from '../model/peer.ts'
 import { hooksOf, OUR_NODE } from '../transport/connection-hooks.ts'
@@ -11,10 +12,9 @@ const ASK_MS = 5_000
 
 const TURNED_AWAY = 'the node closes the connection right after the handshake'
 const FULL = `${TURNED_AWAY}; it may be full`
-/** `waku-light-sdk` prints this warning because it names the `privateKey` option. */
-export const LOCKED_OUT =
+const LOCKED_OUT =
   `${TURNED_AWAY}; it may be full, or still have another connection from this peer id (for up to 16 minutes after a network ` +
-  'switch); to reconnect now, omit privateKey or, if you use your own libp2p, give it a new key'
+  `switch); to reconnect now, ${USE_NEW_KEY}`
 
 /** The other keys of a light node that the app has given no key. */
 export interface KeyChanger {
