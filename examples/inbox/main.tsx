@@ -60,7 +60,7 @@ async function logOut({ storage }: User): Promise<void> {
 
 function showLeft(): void {
   show(
-    <Card title="You have left">
+    <Card title="You have left the chat">
       <p>Your messages and your key have been deleted from this browser.</p>
       <a href={location.href}>Start again</a>
     </Card>

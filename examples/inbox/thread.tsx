@@ -77,7 +77,7 @@ export function Thread({ chat, title, tag, isShown, send, onBack, children }: Pr
         <div>
           <h2 dir="auto">{title}</h2>
           <small>
-            {isOnline ? <span className="online">Online</span> : 'Not seen online'}
+            {isOnline ? <span className="online">Online</span> : 'Appears offline'}
             {tag && ` · key ${tag}`}
           </small>
         </div>

@@ -78,7 +78,7 @@ export class Counter {
     if (free[0] === undefined) {
       throw new RlnError(
         'ERR_RLN_NO_QUOTA',
-        `no message id is safe to use until ${new Date(waitUntilMs).toISOString()}`,
+        `cannot create a proof until ${new Date(waitUntilMs).toISOString()} because it could exceed the rate limit`,
         { waitUntilMs }
       )
     }

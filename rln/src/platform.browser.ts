@@ -66,7 +66,7 @@ async function changeRecord<T>(key: string, change: Change<T>, signal: AbortSign
     await new Promise((resolve, reject) => {
       transaction.oncomplete = resolve
       transaction.onabort = () =>
-        reject(transaction.error ?? new Error('the transaction was aborted'))
+        reject(transaction.error ?? new Error('the IndexedDB transaction was aborted'))
     })
     return result
   } finally {
@@ -77,6 +77,6 @@ async function changeRecord<T>(key: string, change: Change<T>, signal: AbortSign
 function resultOf<T>(request: IDBRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result)
-    request.onerror = () => reject(request.error ?? new Error('the request failed'))
+    request.onerror = () => reject(request.error ?? new Error('the IndexedDB request failed'))
   })
 }

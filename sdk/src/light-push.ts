@@ -186,7 +186,7 @@ export class LightPush implements ILightPush {
     if (NODE_LIMITS.some((limit) => size <= limit && relayedSize > limit)) {
       stop(
         failure,
-        'the message is so close to a common size limit that nodes may silently drop it'
+        "the message would exceed a typical node's size limit once relayed, so it might be silently dropped"
       )
     }
     const { timestamp, meta } = encoded

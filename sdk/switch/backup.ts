@@ -35,7 +35,7 @@ export function backUp(app: App): Backup {
   const folder = join(root, '.waku-light-backup')
   if (existsSync(folder)) {
     throw new Error(
-      `Another switch is still running or was killed. If it was killed, restore your original files from ${folder} (except node_modules), delete that folder and reinstall your dependencies. Do the same in each linked library that has a backup folder.`
+      `This command is already running, or an earlier run was killed. If it was killed, restore your original files from ${folder} (except node_modules), delete that folder and reinstall your dependencies. Do the same in each linked library that has a backup folder.`
     )
   }
   const projects = listInstallFolders(app)

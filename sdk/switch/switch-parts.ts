@@ -60,7 +60,7 @@ export async function runScripts(parts: readonly Part[], onStart: () => void): P
     const installed = readInstalled(app)
     if (original?.unpacked === undefined) {
       console.log(
-        `\nThe dependencies of ${app.root} were not installed. Installing them with install scripts enabled`
+        `\n${app.root} had no dependencies installed before the switch. Installing them now, with install scripts enabled`
       )
       onStart()
       await installWithScripts(app, installed)

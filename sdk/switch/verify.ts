@@ -66,7 +66,7 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
     original.isComplete || lost.length === 0
       ? 'The other locked versions are unchanged.'
       : toList(
-          'Warning: the dependencies could not be installed before the switch. Check that you do not need these packages, which were removed:',
+          'Warning: the original dependencies could not be installed, and the switch removed these packages. Check that you do not need them:',
           lost
         )
   )

@@ -9,7 +9,7 @@ import { toZkey } from './zkey.ts'
 const USAGE = `Usage: waku-light-rln FOLDER [--crate FILE]
 
 Writes the files that createProver needs into FOLDER, such as public/rln.
-The key and the circuit come from the rln ${CRATE_VERSION} crate, which is downloaded with cargo.
+The proving key and the circuit come from the rln ${CRATE_VERSION} crate, which is downloaded with cargo.
 
   --crate FILE  read them from rln-${CRATE_VERSION}.crate or its unpacked folder instead of using cargo
 
