@@ -133,7 +133,7 @@ export function toPruneLimits({ before, maxCount = Infinity, ...unknown }: Prune
   maxCount: number
 } {
   if (before === undefined && maxCount === Infinity) {
-    throw new InvalidArgumentError('limits', 'must specify before or maxCount')
+    throw new InvalidArgumentError('limits', 'must include the before or maxCount option')
   }
   for (const key of Object.keys(unknown)) {
     warnOnce(

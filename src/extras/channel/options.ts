@@ -373,7 +373,7 @@ export function toSendOptions(given: SendOptions | undefined): SendOptions {
   if (options.key !== undefined) {
     assertText('key', options.key)
     if (options.ephemeral) {
-      throw new InvalidArgumentError('key', 'cannot be used with an ephemeral message')
+      throw new InvalidArgumentError('key', 'cannot be combined with ephemeral: true')
     }
   }
   return options

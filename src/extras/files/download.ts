@@ -134,7 +134,7 @@ class Download {
     const sealed = hashed.subarray(-this.#topicBytes - CIPHER_BYTES - sizeBytes, -this.#topicBytes)
     const opened = await decryptSymmetric(sealed, this.#key).catch(() => undefined)
     if (opened?.plain.length !== sizeBytes) {
-      throw new DecryptionError('a part of the file does not match the reference')
+      throw new DecryptionError('a downloaded part does not match the file reference')
     }
     return new Blob([opened.plain as Uint8Array<ArrayBuffer>])
   }

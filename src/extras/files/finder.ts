@@ -112,7 +112,8 @@ export class Finder {
         this.#junkBytes += Math.max(0, event.detail.bytes - expectedBytes)
         expectedBytes = Math.max(0, expectedBytes - event.detail.bytes)
         if (this.#junkBytes > MAX_JUNK_BYTES) {
-          const message = 'there are too many unrelated messages between the parts of the file'
+          const message =
+            'the download was stopped because the store returned too many unrelated messages'
           flooded.abort(new LimitExceededError(message, MAX_JUNK_BYTES))
         }
       }

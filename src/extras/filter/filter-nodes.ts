@@ -345,7 +345,7 @@ export class FilterNodes implements PushReceiver, Work {
       if (node === undefined || topic === undefined) {
         throw new ProtocolViolationError(
           'foreign',
-          `the node pushed a message on ${message.contentTopic} without a subscription`,
+          `the node pushed an unsolicited message on ${message.contentTopic}`,
           peerId
         )
       }

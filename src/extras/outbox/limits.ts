@@ -30,10 +30,13 @@ export function findExcess(
 ): LimitExceededError | undefined {
   const counted = entries.filter((entry) => kindOf(entry) === kind)
   if (counted.length > maxEntries) {
-    return new LimitExceededError(`the outbox is limited to ${maxEntries} entries`, maxEntries)
+    return new LimitExceededError(`the outbox is full (maxEntries is ${maxEntries})`, maxEntries)
   }
   return counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > maxBytes
-    ? new LimitExceededError(`the outbox is limited to ${maxBytes} bytes`, maxBytes)
+    ? new LimitExceededError(
+        `the message does not fit in the outbox (limit: ${maxBytes} bytes)`,
+        maxBytes
+      )
     : undefined
 }
 

@@ -66,7 +66,10 @@ export async function pushEntry(
       await entries.postponed.get(entry.contentTopic)
     }
     if (hasEnded || signal.aborted || isChanged) {
-      throw new StorageError('failed', 'this send attempt is no longer valid')
+      throw new StorageError(
+        'failed',
+        'the send attempt has already ended, or the message changed between attempts'
+      )
     }
     saving = writeEntry(session, entries.get(entry.id) ?? entry, {
       state: entry.state === 'published' ? 'published' : 'sending',

@@ -144,7 +144,7 @@ export async function compare(
         if (undelivered > MAX_UNDELIVERED) {
           throw new ProtocolViolationError(
             'no-progress',
-            'the node listed too many messages that it cannot deliver'
+            'the node listed too many message hashes without returning the messages'
           )
         }
         list([key], false)

@@ -101,7 +101,7 @@ export async function receiveMessages(
     if (found.length === 0) {
       throw new ProtocolViolationError(
         'no-session',
-        'received a transfer without a sync session',
+        'the peer sent messages outside a sync session',
         peerId
       )
     }

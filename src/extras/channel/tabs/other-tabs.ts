@@ -164,7 +164,7 @@ export class OtherTabs {
     const { tabs, own } = this.#init
     const isStale = leader !== tabs.leader || wallNow() - sentAtMs > 2 * BUSY_MS // This tab was frozen.
     if (isStale || !tabs.canTakeOver) {
-      throw new ConnectionError('this tab cannot take over the connection')
+      throw new ConnectionError('the tab that received this request can no longer handle it')
     }
     return await own[method](argument as never)
   }
