@@ -168,7 +168,7 @@ async function startNode(port, peers = []) {
     const node = await start(0)
     const [, used] = /tcp\/(\d+)/.exec(node.multiaddrs[0])
     const warning = [
-      `Port ${port} is in use, so a node is listening on ${used} instead. The links printed here will work,`,
+      `Port ${port} is in use, so one service node is using port ${used} instead. The links printed here will work,`,
       `but the samples in the README and the guides, and the website's live chat, connect to ${port}.`,
       `Either stop the other program (perhaps another \`npm start\`) and start again, or replace ${port} with ${used} in the samples.`
     ]

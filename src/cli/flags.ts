@@ -5,7 +5,7 @@ import { UsageError } from './failures.ts'
 export const COMMANDS = {
   check: ['[ADDRESS...]', 'diagnose a service node and suggest fixes'],
   pub: ['TOPIC [PAYLOAD]', 'publish a message (from stdin if PAYLOAD is omitted or "-")'],
-  sub: ['TOPIC...', 'print new messages, including any sent during an outage'],
+  sub: ['TOPIC...', 'print new messages, catching up after a disconnection'],
   history: ['[TOPIC...]', 'print stored messages, oldest first']
 } as const
 
@@ -64,7 +64,7 @@ export const FLAGS = {
   },
   'peer-key-file': {
     value: 'FILE',
-    help: 'keep a stable peer id; created if missing (env: WAKU_LIGHT_PEER_KEY)'
+    help: 'key for a stable peer id; auto-created (env: WAKU_LIGHT_PEER_KEY)'
   },
   'cluster-id': { value: 'N', help: 'cluster id (default: the one the node reports)' },
   'shard-count': {

@@ -8,21 +8,23 @@ const EXAMPLES: Readonly<Record<CommandName, string>> = {
 }
 
 const KEY_NOTES = [
-  'Keys use the text format of formatKey(). In a room, your private key signs the messages you send.',
-  'On its own, a private key decrypts messages sent to you, and a public key encrypts for its owner.'
+  'Keys can be in hex, base64 or base64url.',
+  'With a room key or passphrase, your private key signs the messages you send.',
+  'On its own, a private key decrypts messages sent to you, and a public key encrypts messages',
+  "that only the key's owner can read."
 ]
 
 const READER_NOTES = [
   ...KEY_NOTES,
   'Messages that cannot be decrypted are reported on standard error.',
-  'If a channel resends a message, it is printed again.',
+  'If a sender resends a message (as waku-light channels do), it is printed again.',
   '',
   'Fields in --json output:',
   '  hash, contentTopic, pubsubTopic, version, ephemeral  as in the message (the hash is in hex)',
   '  timestamp, time                Unix nanoseconds as a string, and the same time in ISO 8601',
   '  payload, meta, rateLimitProof  the bytes as transmitted, in base64',
   '  text                           the content, if it is UTF-8',
-  "  decrypted, signer, writtenAt   with a key: plaintext in base64, author's key, time of writing",
+  "  decrypted, signer, writtenAt   with a key: plaintext in base64, author's key, creation time",
   '  error                          with a key: why the message could not be decrypted'
 ]
 
@@ -35,7 +37,8 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
     ...KEY_NOTES
   ],
   sub: [
-    'If the program reading the output falls 100 MB behind, sub prints its backlog and fails.',
+    'If the program reading the output falls 100 MB behind, sub stops listening, prints the',
+    'messages it has buffered, and exits with code 1.',
     'If the output is closed (by | head, for example), sub exits when the next message arrives.',
     'Messages that cannot be decrypted do not count towards --count.',
     ...READER_NOTES
@@ -43,8 +46,8 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
   history: [
     'TIME is a duration (that long ago), a Unix timestamp, or a date that starts with the year.',
     'Dates are in local time unless they end with a time zone such as Z, UTC or +02:00.',
-    "history queries every node you specify, but only one node from a public network's list.",
-    'It fails if it cannot read to the end, or if none of the messages can be decrypted.',
+    'history queries every node you specify. With --network alone, it queries only one node.',
+    'It fails if it cannot fetch all the results, or if none of the messages can be decrypted.',
     ...READER_NOTES
   ]
 }

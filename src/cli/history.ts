@@ -225,8 +225,8 @@ function summarize(
   } else if (unverifiable?.protocol === STORE_QUERY_3.protocol) {
     terminal.warn(
       dropped.size > 0
-        ? 'the history may be incomplete because it could not be confirmed with the first node that serves the shard'
-        : 'the history may be incomplete because the nodes do not report serving all of the queried shards'
+        ? 'the history may be incomplete because the primary node (the first one listed that serves the shard) failed'
+        : 'the history may be incomplete because the nodes may not serve all of the queried shards'
     )
   } else if (unverifiable !== undefined) {
     terminal.warn(

@@ -117,7 +117,7 @@ function openMailbox(
   if (isWriting ? publicKey === undefined : privateKey === undefined) {
     throw new UsageError(
       isWriting
-        ? 'a private key can only sign messages; add --key-file or --public-key-file to encrypt'
+        ? 'a private key alone cannot encrypt messages; add --key-file or --public-key-file'
         : 'a public key cannot decrypt messages; add --private-key-file'
     )
   }

@@ -94,7 +94,7 @@ function watch(
     }
     if (status === 'live' && error && (!before || (before.status === 'live' && !before.error))) {
       terminal.warn(
-        `messages sent during an outage may be missed because the store cannot be read${reason}`
+        `messages sent while disconnected may be missed because the store cannot be read${reason}`
       )
     }
   }

@@ -131,7 +131,7 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   // A shell splits an unquoted list at its spaces, so the words of a comment would count as addresses.
   if (serviceNodes.some((text) => /^(#|\/\/|\/\*)[^\s/]*$/.test(text))) {
     throw new UsageError(
-      `${source} looks like the start of a comment. Put quotes around the whole list`
+      `${source} contains a comment marker (#, // or /*) instead of an address. Remove the comment, or put quotes around the whole address list`
     )
   }
   const parser = await createServicePeers(IDLE_HOST, { serviceNodes, allowPrivateAddresses: true })

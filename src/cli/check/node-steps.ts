@@ -44,7 +44,7 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
   let pubsubTopic = ''
   let services: readonly Service[] = []
   const noLibp2p =
-    "The connection opened, but the handshake did not complete. Check the node's log and, if there is a proxy, where it forwards to."
+    "The connection opened, but the handshake did not complete. Check the node's log. If the node is behind a proxy, make sure that the proxy forwards to the right host and port."
   await steps.run('handshake', noLibp2p, async (signal) => {
     const { peerId } = await node.dial(check.address, { signal }).catch(async (error: unknown) => {
       const mismatch = listCauses(error).find((cause) =>
@@ -63,7 +63,7 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     if (peerId !== (check.expectedPeerId ?? peerId)) {
       throw new Fault(
         `the node's peer id is ${peerId}, not ${check.expectedPeerId}`,
-        'If this is your node, correct the address. A node without a key file gets a new peer id every time it starts.'
+        'If this is the right node, update the peer id in the address. A node without a key file gets a new peer id every time it starts.'
       )
     }
     return `the peer id is ${peerId}`
@@ -100,7 +100,9 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     }
     if (!served.includes(pubsubTopic)) {
       const ifOwn =
-        target.network === undefined ? ` The network may have other shards. ${GIVE_NETWORK}` : ''
+        target.network === undefined
+          ? ` The network's shards may differ from those that clients assume. ${GIVE_NETWORK}`
+          : ''
       throw new Fault(
         `the node serves ${formatShards(shards)}, but not ${pubsubTopic}`,
         `Use a node that serves this shard, or add the shard to this node.${ifOwn}`
@@ -112,7 +114,7 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     if (unserved.length === used.length) {
       throw new Fault(
         `the node serves ${formatShards(shards)}, but clients use ${formatShards(used)} in cluster ${network.clusterId}`,
-        `${GIVE_NETWORK} If it is your own network, choose a cluster id that no public network uses.`
+        `${GIVE_NETWORK} If you run this network, choose a cluster id that no public network uses.`
       )
     }
     const detail = `${shards.join(', ')}${check.topic === undefined ? '' : `; ${check.topic} is on ${pubsubTopic}`}`

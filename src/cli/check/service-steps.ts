@@ -124,13 +124,13 @@ function adviseOnStatus({
   statusDesc = ''
 }: Pick<PushOutcome, 'statusCode' | 'statusDesc'>): string {
   if (/disk (is )?full|no space left/i.test(statusDesc)) {
-    return "Free up space on the node's disk, or reduce its retention."
+    return "Free up space on the node's disk, or lower the node's message retention limits."
   }
   if (statusDesc.includes('check permissions')) {
     return `The node's authorize function threw an error. ${SEE_LOG} If that is how it rejects unknown clients, pass --peer-key-file and allow that peer id.`
   }
   if (statusCode === 429) {
-    return "Try again later, or raise the node's rate limits or budgets."
+    return "Try again later, or raise the node's rate limits or its --budget-messages and --budget-bytes quotas."
   }
   return statusCode === 500 ? `The node's database or disk may have failed. ${SEE_LOG}` : SEE_LOG
 }

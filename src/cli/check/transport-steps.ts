@@ -23,7 +23,7 @@ const UPGRADE =
   'Check the path and the port. A proxy must use HTTP/1.1 and forward the Upgrade and Connection headers.'
 
 const LIMITS =
-  '--max-connections or --max-connections-per-address (and set --trusted-proxy if it is behind a proxy)'
+  '--max-connections or --max-connections-per-address (and set --trusted-proxy if the node is behind a proxy)'
 const FULL = `If the address is right, the node is at its connection limit; raise ${LIMITS}.`
 
 /** Repeats the last of the checks. Throws a {@link Fault} if it fails now. */
