@@ -29,7 +29,7 @@ export const ERROR_CODES = {
   },
   ERR_INVALID_MESSAGE: {
     cause:
-      'a service node sent bytes that cannot be decoded; in `page.error`, it means that your codec rejected a message',
+      'a service node sent bytes that cannot be decoded or, if the error is in `page.error`, your codec rejected a message',
     retryHelps: true,
     whatToDo:
       'use another service node; for `page.error`, check the codec, as retrying will not help'
@@ -51,7 +51,7 @@ export const ERROR_CODES = {
     whatToDo: 'check the addresses and the network; `failures` has the reason for each node'
   },
   ERR_CONNECTION: {
-    cause: 'a service node could not be reached, or the connection to it broke',
+    cause: 'a service node could not be reached, or the connection to it was lost',
     retryHelps: true,
     whatToDo: 'try again, or use another service node'
   },
@@ -64,12 +64,12 @@ export const ERROR_CODES = {
   ERR_CLUSTER_MISMATCH: {
     cause: 'a service node belongs to another cluster',
     retryHelps: false,
-    whatToDo: 'correct the cluster id, or remove the node; the error has both cluster ids'
+    whatToDo: 'correct the cluster id, or remove the node; the error includes both cluster ids'
   },
   ERR_SHARD_MISMATCH: {
     cause: "service nodes have different shards, so users may not see one another's messages",
     retryHelps: false,
-    whatToDo: 'set the `network` option; the error has both lists of shards'
+    whatToDo: 'set the `network` option; the error includes both lists of shards'
   },
   ERR_UNSUPPORTED: {
     cause: 'the service node, its protocol version, or the browser does not support the request',
@@ -78,10 +78,10 @@ export const ERROR_CODES = {
   },
   ERR_LIMIT_EXCEEDED: {
     cause:
-      'a response was too large, a count was too high, a queue was full, or an upload was too slow',
+      'a response was too large, there were too many items, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
-      'request less at a time, or raise the limit if it is configurable; `limit` is the current value'
+      'request less at a time, or raise the limit if it is configurable; `limit` is the limit that was exceeded'
   },
   ERR_TIMEOUT: {
     cause: 'the call, or one step of it, took too long',
@@ -94,7 +94,7 @@ export const ERROR_CODES = {
     whatToDo: 'create a new one'
   },
   ERR_INCOMPLETE_HISTORY: {
-    cause: 'the history could not be read to its end; `cause` says why',
+    cause: 'the history could not be read in full; `cause` says why',
     retryHelps: true,
     whatToDo: 'to resume, pass `position` to a new query with the same criteria'
   },

@@ -17,7 +17,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^ERR_SSL_/, 'the TLS handshake failed'],
   [
     /^(ECONNRESET|EPIPE|UND_ERR_SOCKET|HPE_\w+)$/,
-    "the server sent no HTTP response; check that this is the node's WebSocket port, that the scheme (ws:// or wss://) is right, and that the node is not full"
+    "the server sent no HTTP response; check that this is the node's WebSocket port, that the scheme (ws:// or wss://) is right, and that the node has not reached its connection limit"
   ]
 ]
 

@@ -184,7 +184,7 @@ async function replaceAtOurNode(connection: Connection): Promise<void> {
   hooks.onIdentified = () => {
     if (hooks.agentVersion === OUR_NODE) {
       hooks.isReplaced = true
-      connection.abort(new ConnectionError('another node has taken over the address'))
+      connection.abort(new ConnectionError('a different node is now running at this address'))
     }
     known.resolve()
   }

@@ -72,6 +72,6 @@ function describe({ code = '', message }: Error & { code?: string }, isOpened: b
   }
   const hint = message.includes('identity key')
     ? ''
-    : '; if this is a WebSocket port, add /ws or /wss; otherwise the node may be full'
+    : '; if this is a WebSocket port, add /ws or /wss; otherwise the node may have reached its connection limit'
   return `the handshake failed (${message})${hint}`
 }

@@ -8,6 +8,8 @@ import { UnsupportedError } from '../../errors.ts'
  */
 export function assertLibp2pVersion(libp2p: object): void {
   if ('getPublicKey' in libp2p && !('use' in libp2p)) {
-    throw new UnsupportedError('this libp2p is too old; waku-light needs libp2p 3.0 or newer')
+    throw new UnsupportedError(
+      'this version of libp2p is too old; waku-light requires 3.0 or newer'
+    )
   }
 }

@@ -77,5 +77,5 @@ function describe(failures: readonly PeerFailure[]): string {
   // A page in the local network needs no permission, whatever its state, so the other causes remain possible.
   const denied = nodes.find((node) => node.denied)?.denied
   const denial = denied ? `this page lacks the browser's "${denied}" permission, ` : ''
-  return `${start}, probably because ${denial}the service node is down, the address is wrong or the certificate is not trusted; run "waku-light check" with the address to find out`
+  return `${start}, probably because ${denial}the service node is down, the address is wrong or the certificate is not trusted; run "waku-light check" with the address to find the cause`
 }

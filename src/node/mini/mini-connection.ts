@@ -128,7 +128,7 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
     stream.protocol = await handle(stream, [...handlers.keys()], { signal })
     const record = handlers.get(stream.protocol)
     if (record === undefined) {
-      throw new UnsupportedProtocolError(`${stream.protocol} is no longer handled`)
+      throw new UnsupportedProtocolError(`the handler for ${stream.protocol} was removed`)
     }
     if (this.#countLike(stream) > (record.options.maxInboundStreams ?? MAX_INBOUND_STREAMS)) {
       throw new TooManyInboundProtocolStreamsError(`too many open streams for ${stream.protocol}`)

@@ -10,10 +10,10 @@ import { linkOf } from '../transport/link.ts'
 /** How long a node that usually asks who we are may take to do so, after it has answered us. In milliseconds. */
 const ASK_MS = 5_000
 
-const TURNED_AWAY = 'the node closes the connection right after the handshake'
-const FULL = `${TURNED_AWAY}; it may be full`
+const TURNED_AWAY = 'the node closed the connection right after the handshake'
+const FULL = `${TURNED_AWAY}; it may have reached its connection limit`
 const LOCKED_OUT =
-  `${TURNED_AWAY}; it may be full, or still have another connection from this peer id (for up to 16 minutes after a network ` +
+  `${TURNED_AWAY}; it may have reached its connection limit, or may still have another connection from this peer id (for up to 16 minutes after a network ` +
   `switch); to reconnect now, ${USE_NEW_KEY}`
 
 /** The other keys of a light node that the app has given no key. */
@@ -155,7 +155,7 @@ export class Admissions {
           continue
         }
         if (outcome === 'died') {
-          throw new ConnectionError('the connection has ended')
+          throw new ConnectionError('the connection was lost')
         }
         if (outcome !== 'turned-away' || peer.refusal !== undefined) {
           return connection

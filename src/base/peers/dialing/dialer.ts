@@ -183,7 +183,7 @@ export async function dialFirst(
   signal: AbortSignal
 ): Promise<Connection> {
   const drop = (late: Connection): void =>
-    late.abort(new ConnectionError('another address of this node connected first'))
+    late.abort(new ConnectionError('already connected to this node at another address'))
   const attempts = multiaddrs.map(
     (address, index) => async (inner: AbortSignal) =>
       await withDeadline('dial', { signal: inner }, timeoutMs, async ({ signal: bounded }) => {
@@ -280,5 +280,5 @@ function describe(reason: unknown): string {
   }
   return reason instanceof Error && reason.message !== ''
     ? reason.message
-    : 'no reason given; the node may be down or full'
+    : 'no reason given; the node may be down or at its connection limit'
 }

@@ -227,7 +227,7 @@ export class Discovery {
     if (found.error !== undefined) {
       peer.refusal = new UnsupportedError(found.error.message, { cause: found.error })
     } else if (found.multiaddrs.length === 0) {
-      peer.refusal = new UnsupportedError("the node's record has no address")
+      peer.refusal = new UnsupportedError("the node's discovery record contains no address")
     } else if ((found.clusterId ?? clusterId) !== clusterId) {
       peer.refusal = new ClusterMismatchError(clusterId, found.clusterId, found.peerId)
     }

@@ -121,7 +121,7 @@ export class PeerList {
     for (const peer of peers) {
       this.#peers.splice(this.#peers.indexOf(peer), 1)
       this.#removed.add(peer.peerId)
-      peer.refusal = new ConnectionError('the node was removed')
+      peer.refusal = new ConnectionError('the node was removed from the list of service nodes')
       for (const connection of this.#libp2p.getConnections()) {
         if (peer.matches(connection)) {
           connection.abort(peer.refusal)

@@ -114,7 +114,7 @@ export class Monitor {
     return fromFailure(
       hasErrorCode(error, 'ERR_TIMEOUT')
         ? error
-        : (peer.drops.error ?? new ConnectionError('the connection has ended'))
+        : (peer.drops.error ?? new ConnectionError('the connection was lost'))
     )
   }
 

@@ -53,7 +53,7 @@ export class Drops {
   get error(): Error | undefined {
     return this.areFrequent && this.refusal === undefined
       ? new ConnectionError(
-          'the connection keeps ending; the node may limit the number of clients per IP address (--ip-colocation-limit)'
+          'the connection keeps dropping; the node may be limiting the number of clients per IP address (--ip-colocation-limit)'
         )
       : this.refusal
   }

@@ -71,7 +71,7 @@ export async function releaseStream(connection: Connection, stream: Stream): Pro
 }
 
 export function discardStream(stream: Stream): void {
-  stream.abort(new ConnectionError('the stream is no longer needed'))
+  stream.abort(new ConnectionError('the stream was aborted because it is no longer needed'))
 }
 
 /** Resets the stream and returns the error to throw. */
@@ -80,7 +80,7 @@ export function failStream(stream: Stream, error: unknown, signal: AbortSignal):
   const typed =
     isWakuLightError(error) && error.code !== 'ERR_UNSUPPORTED'
       ? error
-      : new ConnectionError('the stream broke', { cause: error })
+      : new ConnectionError('the stream failed', { cause: error })
   stream.abort(typed)
   return signal.aborted ? signal.reason : typed
 }
