@@ -65,7 +65,7 @@ export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void
       `${subject} is not in Unicode NFC form, so it won't match the same text typed by a user; call normalize() on it`
     )
   } else if (/\/(undefined|\[object \w+\])(\/|$)/.test(topic)) {
-    warnOnce(`${subject} was built from a value that is undefined or not a string`)
+    warnOnce(`${subject} contains "undefined" or "[object ...]"; check the values used to build it`)
   }
 }
 

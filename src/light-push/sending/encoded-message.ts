@@ -81,7 +81,7 @@ export function toEncoded(
   const checkAge = (): Error | undefined =>
     chosen === undefined && !message.ephemeral && ageMs() > MAX_AGE_MS
       ? new LimitExceededError(
-          'the message became too old to be stored while waiting for a node or a proof',
+          'the message waited so long for a node or a proof that it is now too old to be stored',
           MAX_AGE_MS
         )
       : undefined

@@ -70,7 +70,7 @@ export function checkMessage(
   if (confirm !== 'published' && !canConfirm) {
     throw new InvalidArgumentError(
       'confirm',
-      "must be 'published' or 'stored'; 'stored' requires a non-ephemeral message and a store, as in new LightPushClient(node, { store })"
+      "must be 'published' or 'stored'; for 'stored', the message must not be ephemeral and the client must have a store, as in new LightPushClient(node, { store })"
     )
   }
   warnAboutMessage(message, pubsubTopic)
@@ -100,7 +100,7 @@ export function encodeData(
   if (!('data' in message) || (others as Partial<OutgoingMessage>).payload !== undefined) {
     throw new InvalidArgumentError(
       'message.data',
-      'must be used instead of message.payload when you pass a codec'
+      'is required when you pass a codec, and message.payload must be omitted'
     )
   }
   const empty = { ...others, contentTopic, timestamp, meta, ephemeral, payload: new Uint8Array() }

@@ -77,7 +77,7 @@ export function createFeed<T>(
     getState: () => reader.state,
     subscribe(listener) {
       if (typeof listener !== 'function') {
-        throw new InvalidArgumentError('listener', 'must be a function that takes the state')
+        throw new InvalidArgumentError('listener', "must be a function that takes the feed's state")
       }
       const remove = listeners.add(() => listener(reader.state))
       startOrStop()

@@ -136,7 +136,10 @@ export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undef
     }
     assertMethod('filter', filter, 'subscribe')
     if (criteria.contentTopics.length === 0) {
-      throw new InvalidArgumentError('filter', 'requires criteria.contentTopics')
+      throw new InvalidArgumentError(
+        'filter',
+        'can only be used if criteria.contentTopics lists at least one topic'
+      )
     }
   }
 }

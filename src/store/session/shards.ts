@@ -53,7 +53,7 @@ export function withDoubt<Page extends MessagePage>(
     findUnserved(known, splitByShard(criteria, network), network).length > 0
   if (isInDoubt) {
     warnOnce(
-      'history may be missing some shards because a node did not respond in time; specify the contentTopics you need'
+      'messages from some shards may be missing because a node did not respond in time; specify the contentTopics you need'
     )
   }
   return isInDoubt ? toUnverifiable(page) : page
@@ -62,7 +62,7 @@ export function withDoubt<Page extends MessagePage>(
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */
 export function warnAboutUnserved({ pubsubTopic }: SubQuery): void {
   warnOnce(
-    `history may be missing some topics because no node reports serving ${pubsubTopic}; add a node that serves it, or correct the network option`
+    `messages on some topics may be missing because no node reports serving ${pubsubTopic}; add a node that serves it, or correct the network option`
   )
 }
 
