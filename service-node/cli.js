@@ -55,7 +55,7 @@ if (isRecent(process.versions.node)) {
         error !== null && typeof error === 'object' && error.code === 'ERR_MODULE_NOT_FOUND'
       if (isUnbuilt && error.message.indexOf("package 'waku-light'") !== -1) {
         console.error(
-          'waku-light-service-node requires waku-light. Add it to this project, using the tarball built from the same clone of the repository'
+          'waku-light-service-node requires waku-light. Install the waku-light tarball that was built together with this package'
         )
         process.exit(1)
       }

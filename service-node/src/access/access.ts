@@ -37,7 +37,7 @@ const WARNINGS: Partial<Record<RefusalReason, string>> = {
   application:
     'rejected a content topic from an unlisted application. If the application is yours, add it with --application',
   budget:
-    'an IP address has used up its budget. If these are your users, raise --budget-messages and --budget-bytes',
+    'an IP address has used up its push budget. If the traffic is legitimate, raise --budget-messages and --budget-bytes',
   busy: 'rejected a request because too many checks are pending. Speed up your authorize and validate functions'
 }
 

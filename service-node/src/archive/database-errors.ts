@@ -102,7 +102,7 @@ function findAdvice(error: unknown, file: string | undefined): string | undefine
   const { errcode = 0, code = '' } = error as DatabaseError
   const isFileError = [SQLITE_IOERR, SQLITE_CANTOPEN].includes(errcode & 0xff)
   if (isDiskFull(error) || (isFileError && file !== undefined && isOnFullDisk(file))) {
-    return 'The disk is full; free up space and lower --retention-bytes'
+    return 'The disk is full. Free up space, and set or lower --retention-bytes'
   }
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     return (

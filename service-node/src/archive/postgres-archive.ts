@@ -137,7 +137,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     if (this.#pending.length >= MAX_PENDING) {
       throw toDatabaseError(
         'cannot write to the archive',
-        this.#lastError ?? 'the database is too slow'
+        this.#lastError ?? 'too many writes are pending because the database cannot keep up'
       )
     }
     this.#pending.push(insertion)

@@ -5,7 +5,7 @@ import { parseDatabaseFlags, UsageError } from './flags.ts'
 const USAGE =
   'waku-light-service-node copy --database messages.sqlite --to postgres://user@host/name'
 
-const DESCRIPTION = `Adds the messages from one database to another. Each can be an SQLite file or a PostgreSQL URL.
+const DESCRIPTION = `Copies messages from one database to another. Each can be an SQLite file or a PostgreSQL URL.
 Put passwords in PGPASSWORD or ~/.pgpass so that they don't show up in ps.
 
 The source is not modified, and nodes that use it can keep running. The target receives every
@@ -46,7 +46,7 @@ export async function runCopy(
       report(formatProgress(progress))
     }
   })
-  const skipped = removed === 0 ? '' : `; skipped ${removed} that had been removed from it`
+  const skipped = removed === 0 ? '' : `; skipped ${removed} previously removed from the target`
   return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added - removed}${skipped}`
 }
 

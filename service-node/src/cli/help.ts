@@ -50,11 +50,11 @@ Access (unrestricted by default)
                                   may be repeated
   --origin <url>                  allow only web pages from this origin, such as
                                   https://app.example; may be repeated (only affects browsers)
-  --require-content-topics        reject store queries that would list all topics
+  --require-content-topics        reject store queries that specify no content topics or hashes
   --budget-messages <n/t>         number of messages each IP address may push, such as 5000/1h
   --budget-bytes <size/t>         amount of data each IP address may push, such as 50MB/1h
-  With any of these except --origin, the node relays and syncs only with peers listed with --peer.
-  Those peers are exempt from the restrictions, except that --application applies to their pushes.
+  If you set any of these options other than --origin, the node relays and syncs only with its
+  --peer nodes. They are exempt from the restrictions, but --application still applies to their pushes.
 
 Sync and resume
   --sync                          sync the archive with other nodes
@@ -77,8 +77,8 @@ Limits
                                   use up to 75% of it (default: ${rateLimits.lightPush.perService.count}/1s total, ${rateLimits.lightPush.perAddress.count}/1s per address)
   --store-rate-limit <n/t>        total rate limit for store queries; each IP address may use up
                                   to 75% of it (default: no total limit, ${rateLimits.store.perAddress.count}/1s per address)
-  --filter-rate-limit <n/t>       rate limit for filter requests per peer; each IP address may
-                                  send ten times as many (default: 100/1s)
+  --filter-rate-limit <n/t>       rate limit for filter requests per peer; the limit per IP address
+                                  is ten times this (default: 100/1s per peer)
   --filter-max-subscribers <n>    maximum number of filter clients (default: ${filter.maxSubscribers})
   --filter-max-criteria <n>       maximum content topics per filter client (default: ${filter.maxCriteria})
   --filter-max-content-topics <n> maximum content topics per filter request (default: ${filter.maxContentTopics})

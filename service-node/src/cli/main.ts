@@ -99,7 +99,10 @@ function watchCertificate(
       }
     } catch (error) {
       // The files are replaced one after the other, so the next change may complete the pair.
-      logger.warn({ reason: errorMessage(error) }, 'cannot use the new certificate yet')
+      logger.warn(
+        { reason: errorMessage(error) },
+        'cannot load the new certificate; keeping the old one until the files change again'
+      )
     }
   }
   for (const file of [certFile, keyFile]) {

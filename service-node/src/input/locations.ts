@@ -61,7 +61,7 @@ export function toPath(parameter: string, given: string): string {
   }
   if (/^(\$\{?\w+\}?|%\w+%|undefined|null|(0x)?[0-9a-f]{64})$/i.test(path)) {
     warnOnce(
-      `${parameter} looks like an unresolved variable or a key, but will be used as a file name`
+      `${parameter} looks like an unexpanded environment variable or a private key, but will be used as a file name`
     )
   }
   if (path !== given && existsSync(given)) {

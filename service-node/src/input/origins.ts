@@ -11,7 +11,7 @@ export function parseOrigin(text: string): string | undefined {
 /** Returns the warning about a page that was refused. It suggests only an origin that works when it is listed. */
 export function describeRefusal(origin: string): string {
   if (parseOrigin(origin) !== origin.toLowerCase()) {
-    return 'rejected a page whose origin cannot be listed with --origin, such as a sandboxed frame or a local file in Firefox. If the page is yours, serve it from a web server'
+    return 'rejected a page with an opaque or invalid origin (such as a sandboxed frame or a local file in Firefox), which --origin cannot allow. If the page is yours, serve it from a web server'
   }
   return origin === 'file://'
     ? 'rejected a page loaded from a local file. If it is your desktop app, pass --origin file:// to allow it. Note that this also allows any other local file opened in Chromium or Electron'

@@ -73,14 +73,17 @@ function toRange({ contentTopic, since, until, ...others }: TopicRange): Selecti
   }
   const [from, to] = [toTime(since, 'since'), toTime(until, 'until')]
   if (from !== undefined && to !== undefined && from >= to) {
-    throw new InvalidArgumentError('until', 'must be later than the start of the range')
+    throw new InvalidArgumentError('until', 'must be later than the start time (since)')
   }
   return { contentTopic, since: from, until: to }
 }
 
 function toTime(time: TimeInput | undefined, name: string): bigint | undefined {
   if (typeof time === 'bigint' && time > 0n && time < MIN_TIME) {
-    throw new InvalidArgumentError(name, 'is too small to be a time in nanoseconds. Pass a Date')
+    throw new InvalidArgumentError(
+      name,
+      'is too small to be a Unix timestamp in nanoseconds. Pass a Date instead'
+    )
   }
   return time === undefined ? undefined : toNanoseconds(time, name)
 }

@@ -105,7 +105,7 @@ function checkLimits(options: ResolvedOptions): void {
       throw new InvalidArgumentError(name, 'must be a positive integer')
     }
     if (name.endsWith('Ms') && options[name] > MAX_TIMER_MS) {
-      throw new InvalidArgumentError(name, `must be at most ${MAX_TIMER_MS} (24 days)`)
+      throw new InvalidArgumentError(name, `must be at most ${MAX_TIMER_MS} ms (about 24 days)`)
     }
   }
   for (const option of ['sync', 'resume', 'filter'] as const) {
@@ -140,7 +140,7 @@ function checkRetention({ retention }: ResolvedOptions): void {
 function warnAboutSwitches(options: ServiceNodeOptions): void {
   for (const name of ['standalone', 'sync', 'resume'] as const) {
     if (typeof options[name] === 'string') {
-      warnOnce(`${name} is a string, and even the string 'false' turns it on. Pass a boolean`)
+      warnOnce(`${name} should be a boolean, not a string. Even 'false' is treated as true`)
     }
   }
 }

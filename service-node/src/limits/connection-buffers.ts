@@ -168,7 +168,7 @@ export class ConnectionBuffers implements BufferHolder {
   evict(): void {
     this.#close()
     this.#init.onEvicted()
-    this.#wire.abort(new Error("the node's buffers are full"))
+    this.#wire.abort(new Error("the connection was closed because the node's buffers are full"))
     this.#init.socket.destroy() // libp2p may have given up the connection already, and be waiting for the client.
   }
 

@@ -74,7 +74,7 @@ function skipWhileFull({ streamsOutbound }: Internals): void {
     stream.pushPrefixed = (data) => {
       const { writeBufferLength, maxWriteBufferLength = Infinity } = stream.rawStream
       if (writeBufferLength + data.byteLength > maxWriteBufferLength) {
-        throw new Error('the peer has fallen behind') // gossipsub logs it, and goes on.
+        throw new Error('the send buffer for this peer is full') // gossipsub logs it, and goes on.
       }
       push(data)
     }

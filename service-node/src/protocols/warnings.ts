@@ -1,20 +1,20 @@
 // What the operator reads when a limit turns a request away.
 
-const IF_USERS = 'If these are your users, raise'
+const IF_USERS = 'If the traffic is legitimate, raise'
 
 export const TOO_LARGE = `rejected a message that is too large. ${IF_USERS} --max-message-bytes`
-export const TOO_MANY_UNREAD = `dropped a response because too many responses are waiting to be read. ${IF_USERS} maxUnreadBytes`
+export const TOO_MANY_UNREAD = `dropped a response because clients have left too much response data unread. ${IF_USERS} maxUnreadBytes`
 export const TOO_MANY_TOPICS = `rejected a subscription request with too many content topics. ${IF_USERS} --filter-max-content-topics`
-export const TOO_MANY_CRITERIA = `rejected a subscription because the client would have too many content topics. ${IF_USERS} --filter-max-criteria`
+export const TOO_MANY_CRITERIA = `rejected a subscription because the client would exceed its content topic limit. ${IF_USERS} --filter-max-criteria`
 export const TOO_MANY_SUBSCRIBERS =
   'rejected a subscription because the node has reached its subscriber limit. Raise --filter-max-subscribers'
 export const SLOW_SUBSCRIBER = `dropped a live message for a slow subscriber. ${IF_USERS} filter.maxBufferBytes`
 export const OTHER_SHARD =
   'rejected a request for a pubsub topic that this node does not serve. If the topic is yours, check --cluster-id, --shard and --shard-count'
 export const NOT_RELAYED =
-  'did not acknowledge a message because no peer is available to relay it. Check --peer, or pass --standalone if this is your only node'
+  'a light push failed because no peer is available to relay the message. Check --peer, or pass --standalone if this is your only node'
 export const CUT_OFF =
-  'could not relay a message to another node that shares this database, so its users will receive the message late. Check --peer'
+  "could not relay a message to another node that shares this database, so that node's clients will receive it late. Check --peer"
 
 /** Returns the warning for a status of `waku_requests_total` that any protocol can have. */
 export function findWarning(protocol: string, status: string): string | undefined {

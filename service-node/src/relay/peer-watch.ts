@@ -164,7 +164,7 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
     if (isPingLate && checks === 0) {
       connection
         .newStream(PING_PROTOCOL)
-        .then((stream) => stream.abort(new Error('the stream was only opened as a keep-alive')))
+        .then((stream) => stream.abort(new Error('closing the keep-alive stream')))
         .catch(() => {})
     }
     linkOf(connection).ping(() => {

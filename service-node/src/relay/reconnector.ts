@@ -76,7 +76,7 @@ export class Reconnector {
     }
     if (!signal.aborted && ++this.#ownAddresses === this.#loops.length) {
       const text =
-        'every --peer address leads to this node or to one with the same peer id. If one of them is a different machine, give that machine its own --key-file'
+        'every --peer address points to this node or to a node with the same peer id. If an address belongs to another machine, give that machine its own --key-file'
       logger.warn({}, text)
     }
   }
