@@ -133,7 +133,7 @@ export function toPruneLimits({ before, maxCount = Infinity, ...unknown }: Prune
   maxCount: number
 } {
   if (before === undefined && maxCount === Infinity) {
-    throw new InvalidArgumentError('limits', 'must include the before or maxCount option')
+    throw new InvalidArgumentError('limits', 'must include a value for before or maxCount')
   }
   for (const key of Object.keys(unknown)) {
     warnOnce(

@@ -430,7 +430,7 @@ export function toName(storage: ChannelOptions<unknown>['storage']): string {
   }
   if (storage !== unwrap(storage).normalize()) {
     warnOnce(
-      `the storage name ${JSON.stringify(storage)} contains stray whitespace, quotes or invisible characters; they count as part of the name, so it refers to a different storage`
+      `the storage name ${JSON.stringify(storage)} contains stray whitespace, quotes or invisible characters; they count as part of the name, so it refers to a different database`
     )
   } else if (/\b(undefined|null|object Object)\b/.test(storage)) {
     warnOnce(

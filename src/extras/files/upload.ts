@@ -104,7 +104,10 @@ export async function uploadFile(
   }
   assertProver(proof)
   if (typeof clock !== 'function' || !Number.isFinite(clock())) {
-    throw new InvalidArgumentError('clock', 'must be a function that returns milliseconds')
+    throw new InvalidArgumentError(
+      'clock',
+      'must be a function that returns milliseconds since 1970'
+    )
   }
   assertWebCrypto()
   const { size, type, name = '' } = file as Blob & { readonly name?: string }

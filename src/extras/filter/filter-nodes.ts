@@ -213,7 +213,11 @@ export class FilterNodes implements PushReceiver, Work {
     const node = this.#nodes.find(({ missed }) => missed.size === MAX_MISSED_MESSAGES)
     if (node !== undefined && now - this.#replacedAtMs >= REPLACE_INTERVAL_MS) {
       this.#replacedAtMs = now
-      node.fail(new ConnectionError(`the node failed to push ${MAX_MISSED_MESSAGES} messages`))
+      node.fail(
+        new ConnectionError(
+          `the node failed to push ${MAX_MISSED_MESSAGES} messages that other nodes delivered`
+        )
+      )
     }
   }
 

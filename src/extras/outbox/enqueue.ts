@@ -96,7 +96,7 @@ export function toEntry(
     if (!components.storage.keepsKeys) {
       throw new InvalidArgumentError(
         'key',
-        'requires a storage that supports keys (keepsKeys: true)'
+        'requires outbox storage that supports keys (keepsKeys: true)'
       )
     }
     const scoped = JSON.stringify([pubsubTopic, message.contentTopic, options.key])

@@ -104,7 +104,7 @@ export async function connectByRequest(
   signal: AbortSignal
 ): Promise<void> {
   const encode = (): never => {
-    throw new ConnectionError('the request was only needed to open a connection')
+    throw new ConnectionError('the request was cancelled before it was sent')
   }
   const request = { protocols: ['/ipfs/id/1.0.0'], encode, maxResponseBytes: 0 }
   try {

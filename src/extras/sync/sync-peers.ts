@@ -43,7 +43,7 @@ export async function connectTo(node: SyncNode, id: string, signal: AbortSignal)
     await connectByRequest(servicePeers, id, signal)
   } else if (id.includes('/')) {
     const stream = await servicePeers.openStream({ peerId: id }, ['/ipfs/id/1.0.0'], signal)
-    stream.abort(new ConnectionError('the stream was only needed to open a connection'))
+    stream.abort(new ConnectionError('the stream is no longer needed'))
   }
   return servicePeers.candidates().find((peer) => hasId(peer, id))?.peerId ?? id
 }

@@ -46,7 +46,7 @@ async function download(): Promise<ChannelCalls> {
     return calls
   } catch (cause) {
     throw new ConnectionError(
-      'the channel script could not be loaded; reload the page if the problem persists',
+      'the code for useChannel could not be loaded; reload the page if the problem persists',
       { cause }
     )
   }
