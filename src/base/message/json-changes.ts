@@ -62,11 +62,13 @@ function describeValue(value: unknown): [name: string, cure: string] {
   }
   const name = value?.constructor?.name ?? 'Object'
   if (name === 'Date') {
-    return [name, 'send a number or accept the string (in zod, use z.coerce.date())']
+    return [name, 'send a number or make the schema accept a string (in zod, use z.coerce.date())']
   }
   return [
     hasToJson(value) ? `${name} with toJSON()` : name,
-    hasTag(value) ? 'send an array or a string' : 'send plain data or accept the converted value'
+    hasTag(value)
+      ? 'send an array or a string'
+      : 'send plain data or make the schema accept the converted value'
   ]
 }
 

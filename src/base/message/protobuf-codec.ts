@@ -59,7 +59,10 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
         throw new InvalidArgumentError('data', `cannot be encoded: ${String(cause)}`, { cause })
       }
       if (!isBytes(payload)) {
-        throw new InvalidArgumentError('type.encode', 'must return a Uint8Array or a writer')
+        throw new InvalidArgumentError(
+          'type.encode',
+          'must return a Uint8Array or a protobuf Writer'
+        )
       }
       return { payload: copyBytes(payload) } // Some encoders reuse their buffer.
     },

@@ -59,7 +59,9 @@ function repairObject(given: Fields, convert: Convert, path: string): unknown {
     const converted = attempt(convert, given)
     const isKept = converted === true || (kind === 'Date' && converted === Number(given))
     if (!isKept && attempt(convert, 1) !== undefined) {
-      throw new TypeError(`protobufjs would lose the ${kind} in ${path}; convert it first`)
+      throw new TypeError(
+        `protobufjs would lose the ${kind} in ${path}; convert it to the field's type`
+      )
     }
     return given
   }

@@ -84,7 +84,7 @@ export class Semaphore implements Work {
       })
       await waiting.run(() => promise)
     } else {
-      throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
+      throw new LimitExceededError('too many operations are waiting to start', this.#maxWaiting)
     }
   }
 
