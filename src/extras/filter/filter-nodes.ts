@@ -215,7 +215,7 @@ export class FilterNodes implements PushReceiver, Work {
       this.#replacedAtMs = now
       node.fail(
         new ConnectionError(
-          `the node failed to push ${MAX_MISSED_MESSAGES} messages that other nodes delivered`
+          `the node failed to push ${MAX_MISSED_MESSAGES} messages that matched the subscription`
         )
       )
     }
