@@ -27,7 +27,7 @@ const POOLER_REFUSALS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /unsupported startup parameter/,
-    'This setting needs a direct connection to PostgreSQL. Behind PgBouncer, remove it from the URL and from PGOPTIONS, and use ALTER ROLE … SET'
+    'PgBouncer does not support this parameter. Remove it from the URL and PGOPTIONS and use ALTER ROLE … SET instead, or connect to PostgreSQL directly'
   ],
   [
     /no such database|bouncer config error/,

@@ -167,7 +167,7 @@ async function readUsage(database: Queryable): Promise<Usage | undefined> {
 function explainRefusal(cause: Error & { readonly code?: string }): never {
   throw cause.code === '42501'
     ? new Error(
-        `${cause.message}. The size limit (--retention-bytes) requires database triggers. To create them, start one node with this option as the role that owns the tables`,
+        `${cause.message}. The size limit (--retention-bytes) requires database triggers. To create them, start one node with this option, connecting as the role that owns the tables`,
         { cause }
       )
     : cause

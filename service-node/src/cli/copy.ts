@@ -46,7 +46,7 @@ export async function runCopy(
       report(formatProgress(progress))
     }
   })
-  const skipped = removed === 0 ? '' : `; skipped ${removed} previously removed from the target`
+  const skipped = removed === 0 ? '' : `; skipped ${removed} that had been removed from the target`
   return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added - removed}${skipped}`
 }
 

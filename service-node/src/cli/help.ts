@@ -16,7 +16,7 @@ const {
 export const HELP = `Usage: waku-light-service-node [options]
        waku-light-service-node backup --database <file> --to <file>
        waku-light-service-node copy --database <file|url> --to <file|url>
-       waku-light-service-node remove --database <file|url> <anchor|hash>...
+       waku-light-service-node remove --database <file|url> <message hash|message.anchor>...
 
 A Waku service node (relay, light push, store, filter) for development, testing and serving your
 own app's users. Before you expose it to the internet, read the deployment guide:
@@ -51,13 +51,13 @@ Access (unrestricted by default)
   --origin <url>                  allow only web pages from this origin, such as
                                   https://app.example; may be repeated (only affects browsers)
   --require-content-topics        reject store queries that specify no content topics or hashes
-  --budget-messages <n/t>         number of messages each IP address may push, such as 5000/1h
-  --budget-bytes <size/t>         amount of data each IP address may push, such as 50MB/1h
+  --budget-messages <n/period>    number of messages each IP address may push, such as 5000/1h
+  --budget-bytes <size/period>    amount of data each IP address may push, such as 50MB/1h
   If you set any of these options other than --origin, the node relays and syncs only with its
   --peer nodes. They are exempt from the restrictions, but --application still applies to their pushes.
 
 Sync and resume
-  --sync                          sync the archive with other nodes
+  --sync                          sync stored messages with other nodes
   --sync-interval <s>             time between sync sessions, in seconds (default: 300)
   --sync-range <s>                maximum age of the messages to sync, in seconds (default: 3600)
   --resume-hours <n>              on startup, fetch missed messages up to this many hours old;
@@ -73,11 +73,12 @@ Limits
                                   IPv6 /64 network (default: ${maxConnectionsPerAddress})
   --trusted-proxy <address>       IP address or subnet of a reverse proxy that sets
                                   X-Forwarded-For; may be repeated
-  --light-push-rate-limit <n/t>   total rate limit for pushes, such as 5/1s; each IP address may
+  --light-push-rate-limit <n/period>
+                                  total rate limit for pushes, such as 5/1s; each IP address may
                                   use up to 75% of it (default: ${rateLimits.lightPush.perService.count}/1s total, ${rateLimits.lightPush.perAddress.count}/1s per address)
-  --store-rate-limit <n/t>        total rate limit for store queries; each IP address may use up
+  --store-rate-limit <n/period>   total rate limit for store queries; each IP address may use up
                                   to 75% of it (default: no total limit, ${rateLimits.store.perAddress.count}/1s per address)
-  --filter-rate-limit <n/t>       rate limit for filter requests per peer; the limit per IP address
+  --filter-rate-limit <n/period>  rate limit for filter requests per peer; the limit per IP address
                                   is ten times this (default: 100/1s per peer)
   --filter-max-subscribers <n>    maximum number of filter clients (default: ${filter.maxSubscribers})
   --filter-max-criteria <n>       maximum content topics per filter client (default: ${filter.maxCriteria})
@@ -95,5 +96,5 @@ Operation
   -h, --help                      print this help
 
 The node prints its multiaddrs to standard output, one per line, and logs to standard error.
-Stop it with SIGINT or SIGTERM.
+Stop the node with SIGINT or SIGTERM.
 `

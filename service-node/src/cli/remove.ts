@@ -10,7 +10,8 @@ import { unwrap } from '../input/text.ts'
 import { parseCommandFlags, UsageError } from './flags.ts'
 import { parseTime } from './units.ts'
 
-const USAGE = 'waku-light-service-node remove --database messages.sqlite ANCHOR_OR_HASH...'
+const USAGE =
+  'waku-light-service-node remove --database messages.sqlite <message hash|message.anchor>...'
 
 const HELP = `Usage: ${USAGE}
        waku-light-service-node remove --database messages.sqlite --content-topic <topic> [--yes]
@@ -18,7 +19,8 @@ const HELP = `Usage: ${USAGE}
 Removes messages from an SQLite file or a PostgreSQL database and prevents them from being stored
 again. Nodes that use the database can keep running.
 
-Specify each message by its anchor (message.anchor), a URL that contains the anchor, or its hash.
+Specify each message by its hash, its anchor (the 64-character id that your app reads from
+message.anchor), or a URL that contains the anchor.
 
   --content-topic <topic>   select all messages on this topic
   --since <time>            select only messages at or after this time, such as 2027-01-03T10:00Z
