@@ -32,18 +32,18 @@ export const ERROR_CODES = {
       'a service node sent bytes that cannot be decoded or, if the error is in `page.error`, your codec rejected a message',
     retryHelps: true,
     whatToDo:
-      'use another service node; for `page.error`, check the codec, as retrying will not help'
+      'use another service node; if the error is in `page.error`, check your codec instead of retrying'
   },
   ERR_PROTOCOL_VIOLATION: {
     cause: 'a service node broke the rules of a protocol',
     retryHelps: true,
-    whatToDo: 'use another service node; `detail` says which rule'
+    whatToDo: 'use another service node; `detail` says which rule was broken'
   },
   ERR_REMOTE_STATUS: {
     cause: 'a service node rejected a request',
     retryHelps: true,
     whatToDo:
-      'check `statusCode`: for 429 or 5xx, try again later; for 403, log in; for any other 4xx, read `statusDesc`'
+      'check `statusCode`: for 429 or 5xx, try again later; for 403, log in as a user that the node allows; for any other 4xx, read `statusDesc`'
   },
   ERR_NO_USABLE_PEER: {
     cause: 'none of the configured service nodes could be used',
@@ -59,7 +59,7 @@ export const ERROR_CODES = {
     cause:
       'an address is malformed or cannot be dialed from here, such as ws:// from an HTTPS page, or TCP from a browser or with `websocketsOnly`',
     retryHelps: false,
-    whatToDo: 'use another address; the message says what is wrong with this one'
+    whatToDo: 'use another address; the error message says what is wrong with this one'
   },
   ERR_CLUSTER_MISMATCH: {
     cause: 'a service node belongs to another cluster',
@@ -67,21 +67,22 @@ export const ERROR_CODES = {
     whatToDo: 'correct the cluster id, or remove the node; the error includes both cluster ids'
   },
   ERR_SHARD_MISMATCH: {
-    cause: "service nodes have different shards, so users may not see one another's messages",
+    cause:
+      "service nodes disagree about the network's shards, so users may not see one another's messages",
     retryHelps: false,
-    whatToDo: 'set the `network` option; the error includes both lists of shards'
+    whatToDo: 'specify the shards in the `network` option; the error includes both lists of shards'
   },
   ERR_UNSUPPORTED: {
     cause: 'the service node, its protocol version, or the browser does not support the request',
     retryHelps: false,
-    whatToDo: 'use another service node, or the alternative that the message suggests'
+    whatToDo: 'use another service node, or the alternative that the error message suggests'
   },
   ERR_LIMIT_EXCEEDED: {
     cause:
       'a response was too large, there were too many items, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
-      'request less at a time, or raise the limit if it is configurable; `limit` is the limit that was exceeded'
+      'request less at a time, or raise the limit if it is configurable; its value is in `limit`'
   },
   ERR_TIMEOUT: {
     cause: 'the call, or one step of it, took too long',

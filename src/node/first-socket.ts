@@ -37,7 +37,7 @@ export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSo
     return undefined
   }
   if (socket !== undefined && socket.url !== url) {
-    const cure = `open it with the URL of the first service node, ${formatAddress(url)}`
+    const cure = `open the socket with the URL of the first service node, ${formatAddress(url)}`
     warnOnce(`the socket option was ignored; ${cure}`)
   } else if (socket !== undefined && !(TAKEN in socket)) {
     Object.defineProperty(socket, TAKEN, { value: true })

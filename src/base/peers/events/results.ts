@@ -22,7 +22,7 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [/^403|forbidden/, 'forbidden: the node does not allow this client, topic or query'],
   [/^404/, 'the node has no such subscription'],
   [/^413|size exceed/i, 'the message is too large'],
-  [/^421/, 'the node does not serve the shard'],
+  [/^421/, 'the node does not serve the requested shard'],
   [/^504|\brln\b/i, 'the RLN proof is missing or invalid'],
   [/timestamp/i, "the timestamp is too far from the node's clock"],
   [/^503 .*maximum/, 'the node has reached its subscription limit'],
