@@ -13,7 +13,7 @@ import { readNodes } from '../examples/chat/address.ts'
 
 const USAGE = `npm start [-- OPTIONS]
 
-  --once             exit after the report: status 0 if every message arrived, otherwise 1
+  --once             exit after reading the messages back (code 0 if all arrived, otherwise 1)
   --node MULTIADDR   use this service node instead of two local ones; pass it twice to
                      push to the first and read from the second
   --fleet NUMBER     start this many nodes on one PostgreSQL database and kill one of them

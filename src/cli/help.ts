@@ -20,11 +20,11 @@ const READER_NOTES = [
   'If a sender resends a message (as waku-light channels do), it is printed again.',
   '',
   'Fields in --json output:',
-  '  hash, contentTopic, pubsubTopic, version, ephemeral  as in the message (the hash is in hex)',
+  '  hash, contentTopic, pubsubTopic, version, ephemeral  message metadata (the hash is in hex)',
   '  timestamp, time                Unix nanoseconds as a string, and the same time in ISO 8601',
   '  payload, meta, rateLimitProof  the bytes as transmitted, in base64',
   '  text                           the content, if it is UTF-8',
-  "  decrypted, signer, writtenAt   with a key: plaintext in base64, author's key, creation time",
+  "  decrypted, signer, writtenAt   if decrypted: base64 plaintext, signer's public key, creation time",
   '  error                          with a key: why the message could not be decrypted'
 ]
 
@@ -44,7 +44,7 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
     ...READER_NOTES
   ],
   history: [
-    'TIME is a duration (that long ago), a Unix timestamp, or a date that starts with the year.',
+    'TIME is a duration (2h means 2 hours ago), a Unix timestamp, or a date that starts with the year.',
     'Dates are in local time unless they end with a time zone such as Z, UTC or +02:00.',
     'history queries every node you specify. With --network alone, it queries only one node.',
     'It fails if it cannot fetch all the results, or if none of the messages can be decrypted.',

@@ -76,10 +76,10 @@ export async function history(context: Context): Promise<number> {
         newest !== undefined
           ? `. Continue with --since ${newest} (messages with exactly that timestamp will be repeated)`
           : isRefusal(error) && contentTopics.length === 0
-            ? '. Specify a content topic'
+            ? '. Try specifying a content topic'
             : ''
       throw new Error(
-        `the history is incomplete after ${count} message${count === 1 ? '' : 's'}: ${describeError(error)}${advice}`
+        `the history is incomplete (stopped after ${count} message${count === 1 ? '' : 's'}): ${describeError(error)}${advice}`
       )
     }
     return summarize(context, reader, printer, describeSearch([...pubsubTopics], range))
@@ -226,7 +226,7 @@ function summarize(
     terminal.warn(
       dropped.size > 0
         ? 'the history may be incomplete because the primary node (the first one listed that serves the shard) failed'
-        : 'the history may be incomplete because the nodes may not serve all of the queried shards'
+        : 'the history may be incomplete because the nodes might not serve all of the queried shards'
     )
   } else if (unverifiable !== undefined) {
     terminal.warn(

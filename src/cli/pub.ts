@@ -86,7 +86,7 @@ async function readPayload(
     // Node has already replaced the bytes that are not UTF-8.
     if (argument.includes('\ufffd')) {
       throw new UsageError(
-        'the payload is not valid UTF-8 or contains U+FFFD; pass it on standard input instead'
+        'the payload is not valid UTF-8 or contains the replacement character (U+FFFD); pass it on standard input instead'
       )
     }
     return new TextEncoder().encode(argument)

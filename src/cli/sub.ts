@@ -88,7 +88,7 @@ export async function sub(context: Context): Promise<number> {
       }
       if (!isListening()) {
         throw new Error(
-          `${describeError(signal.reason)} while a subscription was not active, so messages may be missing`
+          `${describeError(signal.reason)} while a subscription was down, so messages may be missing`
         )
       }
       return EXIT.ok

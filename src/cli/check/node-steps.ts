@@ -101,7 +101,7 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
     if (!served.includes(pubsubTopic)) {
       const ifOwn =
         target.network === undefined
-          ? ` The network's shards may differ from those that clients assume. ${GIVE_NETWORK}`
+          ? ` Clients may be assuming the wrong shards for this network. ${GIVE_NETWORK}`
           : ''
       throw new Fault(
         `the node serves ${formatShards(shards)}, but not ${pubsubTopic}`,

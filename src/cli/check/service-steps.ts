@@ -115,7 +115,7 @@ function adviseOnRestriction({ topic, peerId }: ServiceCheck): string {
     peerId === undefined
       ? 'pass --peer-key-file FILE to get a stable peer id, then allow that id on the node'
       : `allow the peer id ${peerId} on the node`
-  return `The node is restricted. ${forTopic} If it only accepts known clients, ${forClient}.`
+  return `The node restricts access. ${forTopic} If it only accepts known clients, ${forClient}.`
 }
 
 /** Advises on an answer other than 403. */
@@ -127,7 +127,7 @@ function adviseOnStatus({
     return "Free up space on the node's disk, or lower the node's message retention limits."
   }
   if (statusDesc.includes('check permissions')) {
-    return `The node's authorize function threw an error. ${SEE_LOG} If that is how it rejects unknown clients, pass --peer-key-file and allow that peer id.`
+    return `The node's authorize function threw an error. ${SEE_LOG} If it throws to reject unknown clients, pass --peer-key-file and allow that peer id.`
   }
   if (statusCode === 429) {
     return "Try again later, or raise the node's rate limits or its --budget-messages and --budget-bytes quotas."
