@@ -116,7 +116,9 @@ export class MessageView {
   async showQuote(room: Room): Promise<void> {
     if (this.message?.data.target === undefined) return
     const quoted = await room.get(this.message.data.target)
-    const { text, note } = quoted ? read(quoted) : { text: 'Message not on this device', note: '' }
+    const { text, note } = quoted
+      ? read(quoted)
+      : { text: 'The quoted message is not on this device', note: '' }
     this.#find('.quote bdi').textContent = quoted?.data.nick ?? ''
     this.#find('.quote i').textContent = note
     this.#find('.quote p').textContent = text

@@ -78,7 +78,7 @@ export class Counter {
     if (free[0] === undefined) {
       throw new RlnError(
         'ERR_RLN_NO_QUOTA',
-        `cannot create a proof until ${new Date(waitUntilMs).toISOString()} because it could exceed the rate limit`,
+        `cannot create a proof until ${new Date(waitUntilMs).toISOString()} without risking a rate limit violation`,
         { waitUntilMs }
       )
     }

@@ -222,7 +222,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
         return performance.now() - startMs
       }
     }
-    throw new ConnectionError('the node did not respond to the ping')
+    throw new ConnectionError('the peer did not respond to the ping')
   }
 }
 

@@ -64,7 +64,7 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
   }
   console.log(
     original.isComplete || lost.length === 0
-      ? 'The other locked versions are unchanged.'
+      ? 'Other packages in the lock file are unchanged.'
       : toList(
           'Warning: the original dependencies could not be installed, and the switch removed these packages. Check that you do not need them:',
           lost
@@ -75,12 +75,7 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
     ...findMovedImports(app, ofLibraries, installed)
   ]
   if (movedWithSdk.length > 0) {
-    console.log(
-      toList(
-        'These packages were installed through the SDK and have changed version:',
-        movedWithSdk
-      )
-    )
+    console.log(toList('These dependencies of the SDK have changed version:', movedWithSdk))
   }
 }
 

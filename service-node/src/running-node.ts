@@ -128,7 +128,7 @@ export class RunningNode {
           // That error's message advises a client.
           const reason =
             error instanceof ClusterMismatchError
-              ? `the peer is in cluster ${error.remoteClusterId ?? '(not reported)'}, not in cluster ${error.clusterId}`
+              ? `expected cluster ${error.clusterId}, but the peer reported ${error.remoteClusterId ?? 'none'}`
               : errorMessage(error)
           faults.info(
             { peerId: connection.remotePeer.toString(), reason },

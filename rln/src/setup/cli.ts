@@ -11,7 +11,7 @@ const USAGE = `Usage: waku-light-rln FOLDER [--crate FILE]
 Writes the files that createProver needs into FOLDER, such as public/rln.
 The proving key and the circuit come from the rln ${CRATE_VERSION} crate, which is downloaded with cargo.
 
-  --crate FILE  read them from rln-${CRATE_VERSION}.crate or its unpacked folder instead of using cargo
+  --crate FILE  use a local rln-${CRATE_VERSION}.crate or its unpacked folder instead of downloading it
 
 Check the licence of these files before you serve them: see waku-light-rln/README.md#install`
 

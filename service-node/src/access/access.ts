@@ -97,7 +97,7 @@ export class Access {
       return true
     }
     this.#init.onRefused(protocol)
-    const text = `refused to ${protocol} with a peer because this node has access restrictions. If the peer is one of your nodes, add it with --peer`
+    const text = `rejected a peer's ${protocol} request because this node has access restrictions. If the peer is one of your nodes, add it with --peer`
     this.#init.options.logger.info({ peerId: peer.toString() }, text)
     return false
   }

@@ -164,7 +164,7 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
     if (isPingLate && checks === 0) {
       connection
         .newStream(PING_PROTOCOL)
-        .then((stream) => stream.abort(new Error('closing the keep-alive stream')))
+        .then((stream) => stream.abort(new Error('the keep-alive stream was closed')))
         .catch(() => {})
     }
     linkOf(connection).ping(() => {

@@ -56,9 +56,7 @@ export function repairRelay(
     failures.set(connection, count)
     if ((count > 1 && Number.isInteger(Math.log2(count))) || count % MAX_PAUSE_CHECKS === 0) {
       // A reset makes the peer start again too, and each new stream begins with the sender's topics.
-      streams.forEach((stream) =>
-        stream.abort(new Error('the stream was reset to restart relaying with this peer'))
-      )
+      streams.forEach((stream) => stream.abort(new Error('the relay stream was reset')))
       for (const one of node.getConnections(connection.remotePeer)) {
         identify.identify(one).catch(() => {}) // The first answer makes gossipsub open a stream there.
       }

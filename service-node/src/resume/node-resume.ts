@@ -142,7 +142,10 @@ export class NodeResume {
     }
     if (error !== undefined && !this.#stop.signal.aborted && peers.trusted().length > 0) {
       metrics.resumes.inc({ outcome: 'failed' })
-      faults.warn({ reason: errorMessage(error), added }, 'could not fetch all missed messages yet')
+      faults.warn(
+        { reason: errorMessage(error), added },
+        'could not finish fetching missed messages'
+      )
     } else if (status !== 'offline' && gaps.length === 0 && (this.#isFirst || added > 0)) {
       metrics.resumes.inc({ outcome: 'done' })
       options.logger.info({ added }, 'caught up on missed messages')
