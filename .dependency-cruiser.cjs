@@ -122,6 +122,7 @@ module.exports = {
           '^src/cli/',
           '^src/(errors|index|.+/index)\\.ts$',
           '^src/base/lib/async/(clock|deadline)\\.ts$',
+          '^src/base/lib/shared-texts\\.ts$',
           '^src/extras/key-file/key-text\\.ts$'
         ]
       }
