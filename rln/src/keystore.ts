@@ -120,7 +120,7 @@ async function deriveKey(
   if ((kdf === 'scrypt' ? n * r * p : c) > MAX_WORK) {
     throw new RlnError(
       'ERR_RLN_KEYSTORE',
-      `the keystore's key derivation exceeds the limit of ${MAX_WORK} rounds`
+      `the keystore needs too many key derivation rounds (the limit is ${MAX_WORK})`
     )
   }
   if (kdf === 'scrypt') {

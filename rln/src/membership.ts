@@ -111,7 +111,7 @@ export class MembershipCache {
       this.#known = undefined
       throw new RlnError(
         'ERR_RLN_NOT_A_MEMBER',
-        'the identity in the keystore is not a member: it was never registered, or has been erased'
+        "the keystore's membership was never registered, or has been erased"
       )
     }
     const { limit, index, expiresAtMs } = found

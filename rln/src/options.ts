@@ -133,7 +133,7 @@ export function assertOptions(options: unknown): void {
   }
   assertArgument(
     (options['rpcUrl'] === undefined) !== (options['membership'] === undefined),
-    'pass exactly one of rpcUrl and membership'
+    'pass exactly one of `rpcUrl` and `membership`'
   )
 }
 

@@ -55,7 +55,7 @@ export function setDefaultBootstrap(bootstrap: DefaultBootstrap): void {
   if (typeof bootstrap !== 'object' || bootstrap === null || Object.keys(others).length > 0) {
     throw new InvalidArgumentError(
       'bootstrap',
-      'must be an object with no properties other than serviceNodes, network and proof'
+      'must be an object with no properties other than `serviceNodes`, `network` and `proof`'
     )
   }
   if (network !== undefined) {

@@ -94,7 +94,7 @@ export class LightPush implements ILightPush {
   ): Promise<LightPushSDKResult> {
     const { autoRetry = true, maxAttempts, useLegacy } = { ...this.#settings.lightPush, ...options }
     if (!pubsubTopic) {
-      stop(LightPushError.NO_PEER_AVAILABLE, 'the encoder has no pubsubTopic')
+      stop(LightPushError.NO_PEER_AVAILABLE, 'the encoder must have a `pubsubTopic`')
     }
     const { payload, timestamp, rateLimitProof } = given ?? stop(LightPushError.GENERIC_FAIL)
     if (!payload?.length) {

@@ -7,7 +7,7 @@ const MAX_WARNINGS = 100
 export const warnings = /* @__PURE__ */ new Set<string>()
 
 export const OWN_LIBP2P = 'use createServicePeers from waku-light with your own libp2p node'
-export const RUN_A_NODE = 'use lightPush and filter, or run waku-light-service-node'
+export const RUN_A_NODE = 'use `node.lightPush` and `node.filter`, or run waku-light-service-node'
 export const NAME_NODES = 'use bootstrapPeers or DNS discovery'
 
 /** Prints each text once. */

@@ -68,7 +68,7 @@ export function declareImports(app: App, imports: readonly UndeclaredImport[]): 
     return editManifest(app, project, (manifest) => {
       delete manifest.devDependencies?.[name]
       add(manifest, name, spec, isForDevelopment)
-    }).map((line) => `${line} (${by} imports it, but relied on the SDK to install it)`)
+    }).map((line) => `${line} (${by} imports this package without declaring it)`)
   })
 }
 

@@ -39,7 +39,7 @@ export async function main(args: string[]): Promise<number> {
     }
     await writeFiles(folder, values.crate ?? (await fetchCrate()))
     process.stdout.write(
-      `Wrote the prover's files to ${folder}. Pass that folder to createProver as "files".\n`
+      `Wrote the prover's files to ${folder}. Pass that folder to createProver() as the \`files\` option.\n`
     )
     return 0
   } catch (error) {
