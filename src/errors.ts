@@ -20,35 +20,35 @@ export const ERROR_CODES = {
   ERR_INVALID_ARGUMENT: {
     cause: 'an argument is missing, of the wrong type, or out of range',
     retryHelps: false,
-    whatToDo: 'fix the argument named in `parameter`'
+    whatToDo: 'fix the argument named in `error.parameter`'
   },
   ERR_MESSAGE_TOO_LARGE: {
     cause: 'the encoded message is larger than the limit',
     retryHelps: false,
-    whatToDo: 'split the payload, or raise the limit if the network allows more'
+    whatToDo: 'split the payload, or raise `maxMessageBytes` if the network accepts larger messages'
   },
   ERR_INVALID_MESSAGE: {
     cause:
-      'a service node sent bytes that cannot be decoded or, if the error is in `page.error`, your codec rejected a message',
+      'a service node sent data that cannot be decoded, or your codec rejected a message (reported in `page.error`)',
     retryHelps: true,
     whatToDo:
       'use another service node; if the error is in `page.error`, check your codec instead of retrying'
   },
   ERR_PROTOCOL_VIOLATION: {
-    cause: 'a service node broke the rules of a protocol',
+    cause: 'a service node violated the protocol',
     retryHelps: true,
-    whatToDo: 'use another service node; `detail` says which rule was broken'
+    whatToDo: 'use another service node; `error.detail` describes the violation'
   },
   ERR_REMOTE_STATUS: {
     cause: 'a service node rejected a request',
     retryHelps: true,
     whatToDo:
-      'check `statusCode`: for 429 or 5xx, try again later; for 403, log in as a user that the node allows; for any other 4xx, read `statusDesc`'
+      'check `error.statusCode`: for 429 or 5xx, try again later; for 403, log in as a user that the node allows; for any other 4xx, read `error.statusDesc`'
   },
   ERR_NO_USABLE_PEER: {
     cause: 'none of the configured service nodes could be used',
     retryHelps: true,
-    whatToDo: 'check the addresses and the network; `failures` has the reason for each node'
+    whatToDo: 'check the addresses and the network; `error.failures` has the reason for each node'
   },
   ERR_CONNECTION: {
     cause: 'a service node could not be reached, or the connection to it was lost',
@@ -57,7 +57,7 @@ export const ERROR_CODES = {
   },
   ERR_ADDRESS: {
     cause:
-      'an address is malformed or cannot be dialed from here, such as ws:// from an HTTPS page, or TCP from a browser or with `websocketsOnly`',
+      'an address is malformed or cannot be dialed from here (ws:// on an HTTPS page; TCP in a browser or when `websocketsOnly` is set)',
     retryHelps: false,
     whatToDo: 'use another address; the error message says what is wrong with this one'
   },
@@ -82,7 +82,7 @@ export const ERROR_CODES = {
       'a response was too large, there were too many items, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
-      'request less at a time, or raise the limit if it is configurable; its value is in `limit`'
+      'request less at a time, or raise the limit if it is configurable; its value is in `error.limit`'
   },
   ERR_TIMEOUT: {
     cause: 'the call, or one step of it, took too long',
@@ -92,19 +92,19 @@ export const ERROR_CODES = {
   ERR_CLOSED: {
     cause: 'the light node, archive, outbox or similar object was closed',
     retryHelps: false,
-    whatToDo: 'create a new one'
+    whatToDo: 'create a new instance'
   },
   ERR_INCOMPLETE_HISTORY: {
-    cause: 'the history could not be read in full; `cause` says why',
+    cause: 'the history could not be read in full; `error.cause` says why',
     retryHelps: true,
-    whatToDo: 'to resume, pass `position` to a new query with the same criteria'
+    whatToDo: 'to resume, pass `error.position` to a new query with the same criteria'
   },
   ERR_NOT_STORED: {
     cause:
       "a pushed message, a channel's messages or a file's parts have not been confirmed as stored",
     retryHelps: true,
     whatToDo:
-      "in a channel, call `retry` for the failed messages in `ids`, then `flush` again; for a push or a file, check the device's clock"
+      "in a channel, call `retry()` for the failed messages in `error.ids`, then `flush()` again; for a push or a file, check the device's clock"
   },
   ERR_FILE_EXPIRED: {
     cause: 'every store node responded, but none has all parts of the file',
@@ -120,7 +120,7 @@ export const ERROR_CODES = {
     cause: 'the local database cannot be opened, read or written',
     retryHelps: false,
     whatToDo:
-      'check `reason`: `lost` means that the database was deleted or closed, for example at logout; for `blocked`, close other tabs and try again'
+      'check `error.reason`: `lost` means that the database was deleted or closed, for example at logout; for `blocked`, close other tabs and try again'
   },
   ERR_STORAGE_FULL: {
     cause: 'the disk is full or the storage quota is used up; existing data is intact',

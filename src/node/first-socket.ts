@@ -38,7 +38,7 @@ export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSo
   }
   if (socket !== undefined && socket.url !== url) {
     const cure = `open the socket with the URL of the first service node, ${formatAddress(url)}`
-    warnOnce(`the socket option was ignored; ${cure}`)
+    warnOnce(`the \`socket\` option was ignored; ${cure}`)
   } else if (socket !== undefined && !(TAKEN in socket)) {
     Object.defineProperty(socket, TAKEN, { value: true })
     socket.addEventListener('error', () => {}) // The `ws` package would throw if we close it while it connects.

@@ -30,7 +30,7 @@ export function fromNetworkOptions(options: NetworkOptions): NetworkConfig | und
   if (clusterId !== undefined && shardCount !== undefined) {
     return { clusterId, shards: listShards(shardCount) }
   }
-  warnOnce('ignoring an incomplete network configuration; pass network: { clusterId, shards }')
+  warnOnce('ignoring an incomplete network configuration; pass `network: { clusterId, shards }`')
   return undefined
 }
 

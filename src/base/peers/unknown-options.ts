@@ -3,7 +3,7 @@ import { warnOnce } from '../lib/input.ts'
 /** What people mean by the names of `@waku/sdk` and logos-delivery. */
 const MEANINGS: readonly (readonly [RegExp, string])[] = [
   [/^(network|cluster|shard|numshards|pubsub)/, 'network: { clusterId, shards }'],
-  [/^defaultbootstrap|discovery/, 'network, with a preset from waku-light/networks'],
+  [/^defaultbootstrap|discovery/, 'the `network` option with a preset from waku-light/networks'],
   [/^(bootstrap|peers|multiaddr|address)|nodes?$/, 'serviceNodes'],
   [/^maxm(sg|essage)/, 'network: { maxMessageBytes }'],
   [/key$/, 'privateKey'],
@@ -19,7 +19,7 @@ export function warnAboutUnknown(options: object, known: readonly string[], pref
         MEANINGS.find(([pattern]) => pattern.test(plain))?.[1] ??
         known.find((candidate) => candidate.toLowerCase().startsWith(plain)) ??
         `one of ${known.join(', ')}`
-      warnOnce(`ignoring the unknown option ${prefix}${name}; use ${meant}`)
+      warnOnce(`ignoring the unknown option \`${prefix}${name}\`; use ${meant}`)
     }
   }
 }
