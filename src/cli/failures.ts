@@ -70,5 +70,5 @@ export function describeError(error: unknown): string {
   }
   return (error instanceof Error ? error.message : String(error))
     .replace(SET_NETWORK, 'pass --cluster-id with either --shard or --shard-count')
-    .replace(USE_NEW_KEY, 'omit --peer-key-file and WAKU_LIGHT_PEER_KEY')
+    .replace(USE_NEW_KEY, 'omit --peer-key-file and unset WAKU_LIGHT_PEER_KEY')
 }

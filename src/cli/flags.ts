@@ -64,7 +64,7 @@ export const FLAGS = {
   },
   'peer-key-file': {
     value: 'FILE',
-    help: 'key for a stable peer id; auto-created (env: WAKU_LIGHT_PEER_KEY)'
+    help: 'key for a fixed peer id; created if absent (env: WAKU_LIGHT_PEER_KEY)'
   },
   'cluster-id': { value: 'N', help: 'cluster id (default: the one the node reports)' },
   'shard-count': {

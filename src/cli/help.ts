@@ -25,7 +25,7 @@ const READER_NOTES = [
   '  payload, meta, rateLimitProof  the bytes as transmitted, in base64',
   '  text                           the content, if it is UTF-8',
   "  decrypted, signer, writtenAt   if decrypted: base64 plaintext, signer's public key, creation time",
-  '  error                          with a key: why the message could not be decrypted'
+  '  error                          why the message could not be decrypted, if you passed a key'
 ]
 
 const NOTES: Readonly<Record<CommandName, readonly string[]>> = {

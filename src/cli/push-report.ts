@@ -38,7 +38,7 @@ export async function explainPush(node: LightNode, result: PushResult): Promise<
 
 function adviseOnRelay(isOurs: boolean): string {
   return isOurs
-    ? 'the node has no relay peer on this shard; connect it to one, or start a single node with --standalone'
+    ? 'the node has no relay peer on this shard; connect it to one, or start it with --standalone if it is the only node'
     : 'the node either has no relay peer on this shard or has already seen the message; connect the node to a relay peer or use another node'
 }
 

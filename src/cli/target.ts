@@ -119,7 +119,7 @@ function readNetwork(line: CommandLine, shard: number | undefined): Network | un
 
 /** Service peers over this host read addresses as every light node does, but dial none. */
 const IDLE_HOST: DialingLibp2p = {
-  dial: () => Promise.reject(new Error('this host does not dial')),
+  dial: () => Promise.reject(new Error('cannot open a connection while parsing addresses')),
   handle: async () => undefined,
   unhandle: async () => undefined,
   getConnections: () => [],

@@ -19,7 +19,7 @@ export async function check(context: Context): Promise<number> {
     ...line.nodes
   ])
   if (target.addresses.length === 0) {
-    throw new UsageError('check needs the address of a node')
+    throw new UsageError('the check command needs the address of a node')
   }
   const exitCodes: number[] = []
   for (const address of withoutSpareTcp(target.addresses)) {

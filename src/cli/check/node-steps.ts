@@ -34,7 +34,7 @@ const NEEDED: ReadonlyMap<Service, string> = new Map([
 ])
 
 const GIVE_NETWORK =
-  'Pass --cluster-id with either --shard or --shard-count. Apps must set the network option to use this node.'
+  'Pass --cluster-id with either --shard or --shard-count. Apps must set the `network` option to use this node.'
 
 /** Checks handshake, cluster, shards and services. */
 export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> {
@@ -131,7 +131,7 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
       (target.network ?? target.shard) === undefined &&
       'shards' in network &&
       network.shards.join() === shards.join()
-    const advice = `Clients assume that the network has ${shards.length} ${shards.length === 1 ? 'shard' : 'shards'}. If it has more, pass --cluster-id and --shard-count, and set the network option in your apps.`
+    const advice = `Clients assume that the network has ${shards.length} ${shards.length === 1 ? 'shard' : 'shards'}. If it has more, pass --cluster-id and --shard-count, and set the \`network\` option in your apps.`
     return isGuess ? { status: 'ok', detail, advice } : detail
   })
   await steps.run(

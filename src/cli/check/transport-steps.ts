@@ -24,7 +24,7 @@ const UPGRADE =
 
 const LIMITS =
   '--max-connections or --max-connections-per-address (and set --trusted-proxy if the node is behind a proxy)'
-const FULL = `If the address is right, the node is at its connection limit; raise ${LIMITS}.`
+const FULL = `If the address is right, the node may have reached its connection limit; raise ${LIMITS}.`
 
 /** Repeats the last of the checks. Throws a {@link Fault} if it fails now. */
 export type Probe = (signal: AbortSignal) => Promise<unknown>
@@ -195,7 +195,7 @@ function checkCertificate(socket: TLSSocket, host: string): string {
       Date.parse(to) < wallNow()
         ? `the certificate expired on ${to}`
         : 'a certificate in the chain has expired',
-      'Renew it, and make the node or its proxy load the new one.'
+      'Renew the certificate, then reload it on the node or its proxy.'
     )
   }
   if (code === 'CERT_NOT_YET_VALID') {
@@ -210,7 +210,7 @@ function checkCertificate(socket: TLSSocket, host: string): string {
   if (code.includes('SELF_SIGNED')) {
     throw new Fault(
       'the certificate is self-signed, so browsers will reject it',
-      'Get one from a public certificate authority. To trust this one in Node.js, set NODE_EXTRA_CA_CERTS to its path.'
+      'Get a certificate from a public certificate authority. To trust the self-signed one in Node.js, set NODE_EXTRA_CA_CERTS to its path.'
     )
   }
   throw new Fault(
@@ -259,7 +259,7 @@ async function explainStatus(
   if (statusCode >= 300 && statusCode < 400) {
     return fault(
       headers.location === undefined
-        ? 'redirected without a Location header'
+        ? 'the redirect has no Location header'
         : `redirected to ${headers.location}`,
       'WebSockets do not follow redirects. Use the final address, with wss:// in place of https://.'
     )
