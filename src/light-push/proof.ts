@@ -87,7 +87,7 @@ export function toProofHint(
   }
   return hasProof
     ? "check your RLN membership, and that this device's clock is accurate to within 20 s"
-    : 'this network requires a rate limit proof; pass the proof option'
+    : 'this network requires a rate limit proof; pass the `proof` option'
 }
 
 export function namesProof({ statusDesc = '' }: PushOutcome): boolean {

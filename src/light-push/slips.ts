@@ -37,7 +37,7 @@ export function warnAboutKeys(values: object, known: readonly string[], prefix: 
   for (const [key, value] of Object.entries(values)) {
     if (value !== undefined && !known.includes(key)) {
       warnOnce(
-        `${prefix}${key} is ignored; ${OPTIONS[key] ? `use the ${OPTIONS[key]} option` : 'check its spelling'}`
+        `${prefix}${key} is ignored; ${OPTIONS[key] ? `use the \`${OPTIONS[key]}\` option` : 'check its spelling'}`
       )
     }
   }

@@ -61,7 +61,9 @@ export function checkCall(
 /** Warns if `strategy` is set to anything other than a strategy. Calls ignore such a value, and released programs may rely on that. */
 export function warnAboutStrategy({ strategy }: Pick<WalkOptions, 'strategy'>): void {
   if (strategy && !strategy.begin) {
-    warnOnce('the strategy option was ignored; pass the result of a call such as sources(2)')
+    warnOnce(
+      'the `strategy` option is invalid and was ignored; create one with sources() or parallel()'
+    )
   }
 }
 

@@ -80,7 +80,7 @@ export function assertMethod(
   throw new InvalidArgumentError(
     parameter,
     typeof value === 'function' && parameter.endsWith('codec')
-      ? 'is a function; call it to create the codec, as in json()'
+      ? 'must be an object, not a function; call the function, as in json()'
       : `has no ${method}() method`
   )
 }

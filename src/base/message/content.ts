@@ -20,7 +20,7 @@ const USE_PROTOBUF = 'for a protobuf message type, pass protobuf(Type)'
 export function assertCodec(codec: unknown, method: 'encode' | 'decode'): void {
   // The schemas of zod have both methods.
   if (isSchema(codec)) {
-    throw new InvalidArgumentError('codec', 'is a schema; pass json(schema)')
+    throw new InvalidArgumentError('codec', 'cannot be a bare schema; pass json(schema)')
   }
   assertMethod('codec', codec, method)
 }
@@ -115,9 +115,13 @@ function explainMessageType<T>(codec: Codec<unknown, never>, call: () => T): T {
     // only one parameter. So has that of early protons, which calls a method that a message lacks.
     const lacksMethod = cause instanceof TypeError && cause.message.includes('is not a function')
     if (hasMark && (codec.decode?.length > 1 || lacksMethod)) {
-      throw new InvalidArgumentError('codec', 'is a protobuf message type; pass protobuf(Type)', {
-        cause
-      })
+      throw new InvalidArgumentError(
+        'codec',
+        'cannot be a bare protobuf message type; pass protobuf(Type)',
+        {
+          cause
+        }
+      )
     }
     throw cause
   }

@@ -70,7 +70,7 @@ export function checkMessage(
   if (confirm !== 'published' && !canConfirm) {
     throw new InvalidArgumentError(
       'confirm',
-      "must be 'published' or 'stored'; for 'stored', the message must not be ephemeral and the client must have a store, as in new LightPushClient(node, { store })"
+      "must be 'published' or 'stored'; 'stored' requires a non-ephemeral message and the `store` option, as in new LightPushClient(node, { store })"
     )
   }
   warnAboutMessage(message, pubsubTopic)

@@ -133,7 +133,7 @@ function toList<T>(
   const { contentTopics, pubsubTopic } = criteria
   const anchors = page.messages?.map?.((one) => one?.anchor)
   if (!anchors?.concat(page.start).every((anchor) => /^[\w-]{64}$/.test(anchor))) {
-    const cure = 'must be the result of await store.page(criteria, { codec })'
+    const cure = 'must be a decoded page; use await store.page(criteria, { codec })'
     throw new InvalidArgumentError('initialPage', cure)
   }
   const fits = (one: DecodedMessage): boolean =>

@@ -138,7 +138,7 @@ export class FeedReader<T> {
     running.throwIfAborted()
     if (newer !== undefined && !hasCaughtUp && this.#around === undefined) {
       warnOnce(
-        'initialPage was too far behind the newest page, so the feed jumped ahead; to stay on initialPage, also pass the around option'
+        'initialPage was too far behind the newest page, so the feed jumped ahead; to stay on initialPage, also pass the `around` option'
       )
     }
     const list = new FeedList(page, askedAtMs)

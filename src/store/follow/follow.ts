@@ -126,7 +126,10 @@ export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undef
   }
   if (filter !== undefined) {
     if ('servicePeers' in Object(filter) && !('subscribe' in filter)) {
-      throw new InvalidArgumentError('filter', 'is a light node; pass new FilterClient(node)')
+      throw new InvalidArgumentError(
+        'filter',
+        'must be a FilterClient, not a light node; use new FilterClient(node)'
+      )
     }
     if (typeof filter?.subscribe !== 'function' && !isPromise(filter)) {
       throw new InvalidArgumentError(

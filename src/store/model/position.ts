@@ -197,7 +197,7 @@ export function decodePosition(token: string, digest: string): WalkPosition {
   if (position === undefined) {
     throw new InvalidArgumentError(
       'position',
-      'is not valid; pass page.position unchanged, or undefined to start a new query (for a cursor, use the before or after option of store.page())'
+      'is not valid; pass page.position unchanged, or undefined to start a new query (for a cursor, use the `before` or `after` option of store.page())'
     )
   }
   if (position.digest !== digest) {

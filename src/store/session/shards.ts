@@ -62,7 +62,7 @@ export function withDoubt<Page extends MessagePage>(
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */
 export function warnAboutUnserved({ pubsubTopic }: SubQuery): void {
   warnOnce(
-    `messages on some topics may be missing because no node reports serving ${pubsubTopic}; add a node that serves it, or correct the network option`
+    `messages on some topics may be missing because no node reports serving ${pubsubTopic}; add a node that serves it, or correct the \`network\` option`
   )
 }
 

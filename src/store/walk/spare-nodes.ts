@@ -44,7 +44,7 @@ export function findEarlier(init: WalkInit, peerId: string, network: NetworkConf
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say so. */
 export function warnAboutSpare(): void {
   warnOnce(
-    'older messages may be missing because history was read from a spare node instead of the first service node in your list'
+    'older messages may be missing because history was read from a node other than the first in your list'
   )
 }
 

@@ -44,7 +44,10 @@ export interface WalkStrategy<Page extends MessagePage = MessagePage> {
 /** @throws an {@link InvalidArgumentError} if the value is not a strategy */
 export function assertStrategy(strategy: WalkStrategy | null): void {
   if (typeof strategy?.begin !== 'function') {
-    throw new InvalidArgumentError('strategy', 'must be the result of a call such as sources(2)')
+    throw new InvalidArgumentError(
+      'strategy',
+      'is not valid; create one with sources() or parallel()'
+    )
   }
 }
 

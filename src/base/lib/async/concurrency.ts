@@ -214,6 +214,8 @@ export async function race<T>(
     })
   } finally {
     cancel?.()
-    ended.abort(new ConnectionError('another attempt was faster'))
+    ended.abort(
+      new ConnectionError('this attempt was cancelled because another one succeeded first')
+    )
   }
 }

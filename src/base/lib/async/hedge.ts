@@ -21,7 +21,7 @@ export const PATIENCE_MS = 2_500
 export const MAX_HEDGED_NODES = 4
 
 /** Why the request to a node was aborted when another node had answered. */
-export const OVERTAKEN = 'another node was faster'
+export const OVERTAKEN = 'the request was cancelled because another node was faster'
 
 /** Options of {@link hedge}. */
 export interface HedgeOptions<T> {
