@@ -38,7 +38,7 @@ const WARNINGS: Partial<Record<RefusalReason, string>> = {
     'rejected a content topic from an unlisted application. If the application is yours, add it with --application',
   budget:
     'an IP address has used up its push budget. If the traffic is legitimate, raise --budget-messages and --budget-bytes',
-  busy: 'rejected a request because too many checks are pending. Speed up your authorize and validate functions'
+  busy: 'rejected a request because too many checks are pending. Speed up your `authorize` and `validate` functions'
 }
 
 /** Decides who may do what, by `applications`, `requireContentTopics`, `authorize` and `budget`. */
@@ -70,7 +70,7 @@ export class Access {
       new Authorizer(
         authorize,
         (reason) => {
-          logger.error({ reason }, 'the authorize function failed, so the request was rejected')
+          logger.error({ reason }, 'the `authorize` function failed, so the request was rejected')
         },
         init.nowMs
       )

@@ -32,12 +32,12 @@ export class Validator {
       return result
     }
     if ('failure' in result) {
-      const text = 'the validate function failed, so the client was told to try again'
+      const text = 'the `validate` function failed, so the client was told to try again'
       this.#logger.error({ reason: result.failure }, text)
       return 'validate-down'
     }
     if (typeof result.answer !== 'boolean') {
-      const text = 'the validate function did not return a boolean, so the message was rejected'
+      const text = 'the `validate` function did not return a boolean, so the message was rejected'
       this.#logger.error({ type: typeof result.answer }, text)
     }
     return result.answer === true ? undefined : 'validate'

@@ -16,7 +16,7 @@ const ADVICE: Readonly<Record<number | string, string>> = {
   [SQLITE_CANTOPEN]: 'Specify a file in an existing directory that the node can write to',
   25006: 'Connect to the primary server and turn off default_transaction_read_only',
   42501:
-    'The role needs SELECT, INSERT, UPDATE and DELETE on the messages and marks tables. If they do not exist yet, make the role the owner of the database'
+    'The role needs SELECT, INSERT, UPDATE and DELETE on the `messages` and `marks` tables. If they do not exist yet, make the role the owner of the database'
 }
 
 /** PgBouncer has one code for all its errors. These do not pass by waiting. */

@@ -38,7 +38,7 @@ export function assertHoldsMessages({ retention, maxMessageBytes = 0 }: ArchiveI
     throw new InvalidArgumentError(
       'retention.maxBytes',
       `must be at least ${minBytes} bytes; a limit of ${maxBytes} would delete every message in the database. ` +
-        "To keep everything, use 'unlimited' (Infinity in code)"
+        "To keep everything, set it to 'unlimited' (command line) or Infinity (API)"
     )
   }
 }
@@ -53,7 +53,7 @@ export function assertKeepsMessages({ maxAgeMs, maxCount }: Retention): void {
     throw new InvalidArgumentError(
       maxAgeMs <= 0 ? 'retention.maxAgeMs' : 'retention.maxCount',
       'is 0, which would delete every message in the database. To keep everything, use ' +
-        '--retention-hours unlimited --retention-count unlimited (Infinity in code)'
+        '--retention-hours unlimited --retention-count unlimited (in the API, set both limits to Infinity)'
     )
   }
 }

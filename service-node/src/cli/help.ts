@@ -54,7 +54,8 @@ Access (unrestricted by default)
   --budget-messages <n/period>    number of messages each IP address may push, such as 5000/1h
   --budget-bytes <size/period>    amount of data each IP address may push, such as 50MB/1h
   If you set any of these options other than --origin, the node relays and syncs only with its
-  --peer nodes. They are exempt from the restrictions, but --application still applies to their pushes.
+  --peer nodes. Those peers are exempt from the restrictions, except that --application still
+  applies to their pushes.
 
 Sync and resume
   --sync                          sync stored messages with other nodes

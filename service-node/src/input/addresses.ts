@@ -57,7 +57,7 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
   if (secure !== undefined && !hasCertificate) {
     throw new InvalidArgumentError(
       'listen',
-      `address ${secure} requires a certificate. Pass --tls-cert and --tls-key (the tls option in code), or use /ws behind a proxy that terminates TLS`
+      `address ${secure} requires a certificate. Pass --tls-cert and --tls-key (in the API, the \`tls\` option), or use /ws behind a proxy that terminates TLS`
     )
   }
   if (secure === undefined && hasCertificate) {

@@ -73,7 +73,7 @@ function toRange({ contentTopic, since, until, ...others }: TopicRange): Selecti
   }
   const [from, to] = [toTime(since, 'since'), toTime(until, 'until')]
   if (from !== undefined && to !== undefined && from >= to) {
-    throw new InvalidArgumentError('until', 'must be later than the start time (since)')
+    throw new InvalidArgumentError('until', 'must be later than `since`')
   }
   return { contentTopic, since: from, until: to }
 }
@@ -103,7 +103,7 @@ function toHash(message: unknown, name: string): string {
     const problem =
       anchor === undefined && anchors.length > 0
         ? "is a page cursor, which points between two messages. Pass the message's own anchor (message.anchor)"
-        : 'is not a valid anchor or message hash. Both are 64 characters long; check that you copied exactly one'
+        : 'is not a valid anchor or message hash. Expected a single 64-character value'
     throw new InvalidArgumentError(name, problem)
   }
   return toHex(anchor.subarray(HASH_AT, HASH_AT + MESSAGE_HASH_BYTES))

@@ -131,7 +131,7 @@ function checkRetention({ retention }: ResolvedOptions): void {
   }
   if (retention.maxAgeMs <= 0 || retention.maxCount <= 0) {
     warnOnce(
-      "a retention limit of 0 keeps no history. For no limit, use 'unlimited' (Infinity in code)"
+      "a retention limit of 0 keeps no history. For no limit, use 'unlimited' (command line) or Infinity (API)"
     )
   }
 }

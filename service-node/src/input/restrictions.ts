@@ -89,7 +89,7 @@ function toOrigin(text: string): string {
 
 function toBudget(budget: Budget, maxMessageBytes: number): BudgetLimits {
   if ((budget?.messages ?? budget?.bytes) === undefined) {
-    throw new InvalidArgumentError('budget', 'must specify messages, bytes or both')
+    throw new InvalidArgumentError('budget', 'must specify `messages`, `bytes` or both')
   }
   const { messages = Infinity, bytes = Infinity, periodMs = HOUR_MS } = budget
   if (typeof messages !== 'number' || !(messages >= 1)) {

@@ -32,7 +32,7 @@ const WARNINGS: Partial<Record<ConnectionLimit, string>> = {
   address:
     'rejected a connection because its IP address has too many open connections. If the address belongs to your proxy, set --trusted-proxy. If these are your users, raise --max-connections-per-address',
   memory:
-    'closed a connection because the receive buffers are full. If the traffic is legitimate, raise maxIncomingBytes'
+    'closed a connection because the receive buffers are full. If the traffic is legitimate, raise the maxIncomingBytes option of createServiceNode()'
 }
 
 const UNTRUSTED_PROXY =

@@ -184,7 +184,7 @@ function limitQueryPages(
       if (!deadline.aborted || options.signal?.aborted) {
         throw error
       }
-      const late = new TimeoutError('resume at one peer', limitMs)
+      const late = new TimeoutError('fetching missed messages from a peer', limitMs)
       throw position ? new IncompleteHistoryError(position, late) : late
     }
   }
