@@ -133,11 +133,11 @@ export function toPruneLimits({ before, maxCount = Infinity, ...unknown }: Prune
   maxCount: number
 } {
   if (before === undefined && maxCount === Infinity) {
-    throw new InvalidArgumentError('limits', 'must include a value for before or maxCount')
+    throw new InvalidArgumentError('limits', 'must include `before` or `maxCount`')
   }
   for (const key of Object.keys(unknown)) {
     warnOnce(
-      `prune ignores the unknown option ${key}; it only accepts before and maxCount, which apply to all topics`
+      `prune() ignores the unknown option ${key}; it only accepts \`before\` and \`maxCount\`, which apply to all topics`
     )
   }
   if (maxCount !== Infinity) {

@@ -320,7 +320,10 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     maxMessageBytes = Infinity
   } = options
   if (typeof codec === 'function' && !('decode' in codec)) {
-    throw new InvalidArgumentError('options.codec', 'is a function; call it, as in json()')
+    throw new InvalidArgumentError(
+      'options.codec',
+      'must be a codec, not a function; call the function, as in json()'
+    )
   }
   assertMethod('options.codec', codec, 'decode')
   assertMethod('options', { connect }, 'connect')
@@ -373,7 +376,7 @@ export function toSendOptions(given: SendOptions | undefined): SendOptions {
   if (options.key !== undefined) {
     assertText('key', options.key)
     if (options.ephemeral) {
-      throw new InvalidArgumentError('key', 'cannot be combined with ephemeral: true')
+      throw new InvalidArgumentError('key', 'cannot be combined with `ephemeral: true`')
     }
   }
   return options
@@ -426,7 +429,10 @@ export function toName(storage: ChannelOptions<unknown>['storage']): string {
     return (storage as ChannelStorage).name
   }
   if (typeof storage !== 'string' || storage === '') {
-    throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node.js')
+    throw new InvalidArgumentError(
+      'storage',
+      'must be a database name or, in Node.js, sqliteStorage(file)'
+    )
   }
   if (storage !== unwrap(storage).normalize()) {
     warnOnce(
@@ -434,7 +440,7 @@ export function toName(storage: ChannelOptions<unknown>['storage']): string {
     )
   } else if (/\b(undefined|null|object Object)\b/.test(storage)) {
     warnOnce(
-      `the storage name "${storage}" looks as if it was built from a missing value; accounts that use the same name share their messages`
+      `the storage name "${storage}" seems to include undefined, null or an object by mistake; accounts that use the same name share their messages`
     )
   }
   return storage

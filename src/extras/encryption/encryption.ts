@@ -215,7 +215,10 @@ function assertKeys(options: object, either: Assertions, optional: Assertions): 
   }
   const given = Object.entries(definedOnly(options)) as [string, Uint8Array][]
   if (given.filter(([name]) => name in either).length !== 1) {
-    throw new InvalidArgumentError('options', `must include exactly one of ${names.join(' and ')}`)
+    throw new InvalidArgumentError(
+      'options',
+      `must include either \`${names.join('` or `')}\`, but not both`
+    )
   }
   for (const [name, key] of given) {
     assertions[name]?.(name, key)

@@ -231,7 +231,7 @@ export function toSettings(
         entries.some(({ state, reason }) => state !== 'published' || reason !== 'unconfirmed')
       ) {
         warnOnce(
-          'the outbox is dropping undelivered entries because they exceed maxFinished or maxBytes'
+          'the outbox is dropping undelivered entries to stay within maxFinished and maxBytes'
         )
       }
     },
@@ -274,7 +274,7 @@ export function checkClock(clock: () => number): void {
     throw new InvalidArgumentError('clock', `must be ${advice}`)
   }
   if (typeof nowMs !== 'number' || nowMs < 1e11 || nowMs > 1e14) {
-    warnOnce(`clock should be ${advice}`)
+    warnOnce(`the \`clock\` option should be ${advice}`)
   }
 }
 

@@ -82,7 +82,7 @@ export async function writeEntry(
       lost.throwIfAborted()
       entries.overrule(stored) // Another tab was faster. This aborts `lost`.
     } else if (change.attempts !== undefined) {
-      throw new StorageError('lost', 'the message was deleted')
+      throw new StorageError('lost', 'the message was deleted from the outbox')
     }
   }
   lost.throwIfAborted()

@@ -70,7 +70,7 @@ function useLoopWarning<T>(getState: () => UseFeedResult<T>, { status }: UseFeed
     last.current = { getState, status, misses: isMiss ? before.misses + 1 : 0 }
     if (last.current.misses > MAX_MISSES) {
       warnOnce(
-        'useFeed is opening a new feed on every render; keep values such as new Date() in state'
+        'useFeed is opening a new feed on every render; store values such as `new Date()` in React state'
       )
     }
   })

@@ -237,7 +237,7 @@ export function toSettings(components: ResumeComponents, given: ResumeOptions): 
   }
   if (store === undefined && (privacy !== undefined || settings.contentTopics.length === 0)) {
     warnOnce(
-      'resume will not receive any messages; it needs a store client when privacy is set or contentTopics is empty'
+      'createResume() needs a store client when `privacy` is set or `contentTopics` is empty; without one, no messages will be received'
     )
   }
   return settings

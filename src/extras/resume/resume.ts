@@ -120,7 +120,7 @@ export function createResume(
   const [checked, settings] = upgradeArguments(components, options, calls)
   const nowMs = settings.clock()
   if (!(typeof nowMs === 'number' && nowMs > 1e11 && nowMs < 1e14)) {
-    warnOnce('clock should return milliseconds since 1970, as Date.now does')
+    warnOnce('the `clock` option should return milliseconds since 1970, as Date.now does')
   }
   return new ArchiveResume(checked, settings, calls)
 }

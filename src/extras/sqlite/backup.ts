@@ -54,7 +54,10 @@ function assertTarget(path: string, sourceId: string): void {
     )
   }
   if (existsSync(path) && toFileId(path) === sourceId) {
-    throw new InvalidArgumentError('target', "is this storage's own file; choose a different path")
+    throw new InvalidArgumentError(
+      'target',
+      'must not be the file that is being backed up; choose a different path'
+    )
   }
 }
 

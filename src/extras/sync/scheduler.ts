@@ -204,7 +204,7 @@ export function toWindow(
   if (timeStart < 0n || timeEnd - timeStart < 8n) {
     throw new InvalidArgumentError(
       'from',
-      'must be between 1970 and the end of the sync window (the to option)'
+      'must be between 1970 and the end of the sync window (the `to` option)'
     )
   }
   return { timeStart, timeEnd }

@@ -35,5 +35,5 @@ export async function reopenChannel<T>(
     }
     await channel.close()
   }
-  throw new StorageError('lost', 'the storage or the topic was deleted')
+  throw new StorageError('lost', "the channel's storage or topic was deleted")
 }

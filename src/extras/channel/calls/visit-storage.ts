@@ -12,7 +12,10 @@ import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 export function assertStorage(storage: string | ChannelStorage): void {
   assertPlatform()
   if (typeof storage !== 'string' && typeof storage?.visit !== 'function') {
-    throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node.js')
+    throw new InvalidArgumentError(
+      'storage',
+      'must be a database name or, in Node.js, sqliteStorage(file)'
+    )
   }
   toName(storage)
 }

@@ -78,7 +78,9 @@ export class Nodes {
   /** Notes that the running call of `connect` may never return, so that it is not joined. */
   noteStall(): void {
     if (this.#call !== undefined) {
-      this.stall = new ConnectionError('the channel is still waiting for connect() to return')
+      this.stall = new ConnectionError(
+        'the channel is still waiting for the `connect` callback to return'
+      )
       this.#listener.onChange()
     }
   }
@@ -151,7 +153,10 @@ export class Nodes {
   async #accept(node: LightNode): Promise<void> {
     assertMethod('connect()', node, 'onStateChange')
     if (node.state.status === 'closed') {
-      throw new InvalidArgumentError('connect', 'returned a closed node; create a new one')
+      throw new InvalidArgumentError(
+        'connect',
+        'callback must not return a closed node; create a new one'
+      )
     }
     const lease = this.#lease(node)
     if (this.#init.ended.aborted) {

@@ -202,7 +202,9 @@ export class Renewing {
     }
     endAfterLogin().catch(() => {}) // The wait is over.
     const cancel = after(isHere ? Infinity : STALLED_MS, () => {
-      this.stall = new ConnectionError('the channel is still waiting for connect() in another tab')
+      this.stall = new ConnectionError(
+        'the channel is still waiting for the `connect` callback in another tab'
+      )
       notify()
     })
     try {

@@ -138,7 +138,7 @@ function warnOfIgnored(first: SessionInit, next: SessionInit): void {
   for (const name of ['maxMessages', 'maxAgeMs', 'maxBytes', 'proof', 'clock'] as const) {
     if (typeof first[name] !== 'function' && first[name] !== next[name]) {
       warnOnce(
-        `channels with the same storage use the ${name} option of the first channel opened; pass the same value to all of them`
+        `channels with the same storage use the \`${name}\` option of the first channel opened; pass the same value to all of them`
       )
     }
   }

@@ -263,7 +263,10 @@ export class SyncSession {
   #count(sizeBytes: number): void {
     const { maxPayloads, maxReceivedBytes } = this.#options
     if (this.#hasEnded) {
-      throw new ProtocolViolationError('over', 'received a sync payload after the session ended')
+      throw new ProtocolViolationError(
+        'over',
+        'the peer sent a sync payload after the session ended'
+      )
     }
     this.#receivedBytes += sizeBytes
     assertLimit(++this.#payloads, maxPayloads, 'payloads')
@@ -275,7 +278,10 @@ export class SyncSession {
     const span = spanOf(ranges)
     this.#bounds ??= span
     if (span.timeStart < this.#bounds.timeStart || span.timeEnd > this.#bounds.timeEnd) {
-      throw new ProtocolViolationError('window', 'a sync range is outside the time window')
+      throw new ProtocolViolationError(
+        'window',
+        "the peer sent a range outside the sync session's time window"
+      )
     }
     this.#scope ??= toScope(this.#init.filter, scope.layout) ?? scope
     return this.#scope
