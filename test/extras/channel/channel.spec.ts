@@ -243,10 +243,10 @@ describe('openChannel', () => {
     const { encode, decode } = text()
     const [status, sending] = await errors({ codec: { encode: () => 'hi', decode: () => ({}) } })
     expect(status).to.equal(
-      'codec.decode must return { data }; for a message type, pass protobuf(Type)'
+      'codec.decode must return { data }; for a protobuf message type, pass protobuf(Type)'
     )
     expect(sending).to.equal(
-      'codec.encode must return { payload }; for a message type, pass protobuf(Type)'
+      'codec.encode must return { payload }; for a protobuf message type, pass protobuf(Type)'
     )
     const [thrown] = await errors({
       codec: { encode, decode },
@@ -256,7 +256,7 @@ describe('openChannel', () => {
     })
     expect(thrown).to.equal('no way')
     const [missing] = await errors({ connect: async () => {} })
-    expect(missing).to.equal('connect() has no method onStateChange')
+    expect(missing).to.equal('connect() has no onStateChange() method')
   })
 
   it('shows an error of the storage until it works again', async () => {

@@ -301,7 +301,7 @@ describe('channels in the tabs of a Chromium that misbehaves [slow]', () => {
     })
     expect(answer).to.deep.equal([
       0,
-      'another tab runs a newer version of the app; reload this page'
+      'another tab is running a newer version of the app; reload this page'
     ])
   })
 

@@ -44,7 +44,7 @@ describe('a refused message', () => {
     await world.pass(0.6 * SECOND)
     expect(statusesOf(chat)).to.deep.equal(['failed', 'failed', 'failed'])
     await world.pass(SECOND)
-    expect(chat.status.error?.message).to.match(/403.*waiting for connect/)
+    expect(chat.status.error?.message).to.match(/403.*waiting for the `connect` callback/)
   })
 
   test('keeps its limit and reports the 403 if it is ephemeral', async (world) => {
@@ -403,7 +403,7 @@ describe('a refused channel', () => {
 
   test('says that its first connect has not returned', async (world) => {
     const { chat } = await start(world, { connectMs: MINUTE })
-    expect(chat.status.error?.message).to.include('waiting for connect()')
+    expect(chat.status.error?.message).to.include('waiting for the `connect` callback')
     await world.pass(MINUTE)
     expect(statesOf([chat])).to.deep.equal(['live'])
   })
@@ -514,7 +514,7 @@ describe('a refused channel', () => {
     app.hangs = tabs[1]!
     app.endSession()
     await world.pass(15 * SECOND)
-    expect(chat.status.error?.message).to.match(/403.*connect\(\) in another tab/)
+    expect(chat.status.error?.message).to.match(/403.*`connect` callback in another tab/)
   })
 
   test('does not keep a login waiting for a tab with a spare node that has just gone', async (world) => {

@@ -255,7 +255,7 @@ inBothRoles('a channel with the option about', (test) => {
     await world.finish(channel.send(`ann-last likes ${id}`))
     await world.pass(20 * SECOND)
     for (const { reason } of [channel.messages[0]!, channel.messages[0]!.related![0]!]) {
-      expect(reason).to.include('an earlier message is held up')
+      expect(reason).to.include('waiting for an earlier message')
     }
   })
 

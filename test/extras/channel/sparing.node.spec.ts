@@ -61,7 +61,9 @@ describe('what retention spares', () => {
     ])
     const chat = await world.open()
     const told = [await consume(chat), await consume(chat), await consume(chat)].join()
-    const counts = [...told.matchAll(/has missed (\d+)/g)].map(([, count]) => Number(count))
+    const counts = [...told.matchAll(/consumer bot missed (\d+)/g)].map(([, count]) =>
+      Number(count)
+    )
     expect(counts.reduce((sum, count) => sum + count, 0)).to.equal(20)
     expect((await world.browser.archive.getMarks(NEEDS)).size).to.equal(1)
   })
@@ -98,7 +100,7 @@ describe('what retention spares', () => {
         const handled = [...(await consume(chat)), ...(await consume(chat))]
         expect(handled.map((one) => one.replace(/ \d.*/, ''))).to.deep.equal([
           'first',
-          'consumer bot has missed',
+          'consumer bot missed',
           'last'
         ])
       }

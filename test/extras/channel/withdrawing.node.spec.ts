@@ -99,7 +99,7 @@ inBothRoles('deleting a message that has not left', (test) => {
       expect(chat.messages.find((one) => one.id === id))
         .to.include({ status: 'failed' })
         .and.have.property('reason')
-        .that.includes('its deletion has failed')
+        .that.includes('its deletion failed')
       await (cancels && world.finish(chat.cancel(gone)))
       await world.finish(chat.retry())
       await world.finish(chat.flush())
@@ -197,7 +197,7 @@ inBothRoles('deleting a message that has not left', (test) => {
       warningsOf(() => world.finish(chat.send(`ann-${kind} ${kind} ${id}`)))
     expect(await warnings('likes')).to.eql([])
     for (const kind of ['edits', 'deletes']) {
-      expect(String(await warnings(kind))).to.include('not signed')
+      expect(String(await warnings(kind))).to.include('unsigned')
     }
     await goOnline(world)
     expect(published(world)).to.eql(['ann-post', 'ann-likes', 'ann-edits', 'ann-deletes'])
