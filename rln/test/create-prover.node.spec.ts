@@ -89,7 +89,7 @@ describe('createProver in Node', () => {
     try {
       for (const files of [url, `${url}/`]) {
         const { message } = await expectCode(createProver({ ...options, files }), 'ERR_RLN_FILES')
-        expect(message).to.match(/\/base\/rln\/\w+\.\w+: it is a web page/)
+        expect(message).to.match(/\/base\/rln\/\w+\.\w+: received an HTML page/)
       }
     } finally {
       server.close().closeAllConnections()
@@ -117,7 +117,7 @@ describe('createProver in Node', () => {
 
   it('has a command that writes nothing from a wrong crate', async () => {
     expect(await writeFiles(folder, import.meta.filename).catch(String)).to.include(
-      'is not the crate rln'
+      'is not a valid rln'
     )
     expect(await readdir(folder)).to.eql([])
   })

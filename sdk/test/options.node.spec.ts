@@ -63,7 +63,7 @@ describe('the options of waku-light-sdk', () => {
     expect(toSettings({ networkConfig: { clusterId: 16 } }).proof).to.equal(undefined)
     expect(warnings).to.deep.equal([])
     sdk.setDefaultBootstrap({})
-    expect(warnings.join()).to.include('too late')
+    expect(warnings.join()).to.include('does not affect existing nodes')
   })
 
   it('uses only the nodes, the network and the prover that the app has set', async () => {
@@ -137,7 +137,7 @@ describe('the options of waku-light-sdk', () => {
     const { address } = await rig.service({ clusterId: 67 })
     for (const [bootstrapPeers, reason] of [
       [[address], /cluster 67/],
-      [['/ip4/127.0.0.1/udp/1/quic-v1'], /neither a websocket nor a TCP address/]
+      [['/ip4/127.0.0.1/udp/1/quic-v1'], /not a WebSocket or TCP address/]
     ] as const) {
       const node = await rig.node({ bootstrapPeers: [...bootstrapPeers] })
       node.waitForPeers().catch(() => {}) // Stopping the node ends it.
@@ -162,14 +162,14 @@ describe('the options of waku-light-sdk', () => {
       const { send } = await rig.user(nodes, options)
       expect((await send('a')).successes).to.have.length(1)
     }
-    expect(warnings.join()).to.include('TCP are built in')
+    expect(warnings.join()).to.include('WebSocket is built in, and so is TCP')
   })
 
   it('opens no TCP connection with websocketsOnly [ST-14]', async () => {
     const { address, multiaddrs } = await rig.service()
     const plain = multiaddrs.find((one) => one !== address)!
     const node = await rig.node({ websocketsOnly: true, bootstrapPeers: [plain] })
-    expect((await errorOf(() => node.dial(plain))).message).to.include('not a websocket address')
+    expect((await errorOf(() => node.dial(plain))).message).to.include('not a WebSocket address')
     expect(String((await node.libp2p.dial(address as never)).remoteAddr)).to.include('/ws')
     expect(warnings.join()).not.to.include('not supported')
   })
@@ -184,7 +184,9 @@ describe('the options of waku-light-sdk', () => {
     }
     await rig.node(options)
     ;(await rig.node(options)).libp2p.addEventListener('peer:update', () => {})
-    expect(warnings.map((text) => /(\S+) is not supported; \w+/.exec(text)?.[1])).to.deep.equal([
+    expect(
+      warnings.map((text) => /(\S+)(?: option| event)? is not supported; \w+/.exec(text)?.[1])
+    ).to.deep.equal([
       'userAgent',
       'libp2p.transports',
       'filter.keepAliveIntervalMs',
@@ -197,8 +199,8 @@ describe('the options of waku-light-sdk', () => {
   it('throws for what is not supported, and names the alternative', async () => {
     const node = await rig.node()
     for (const [call, alternative] of [
-      [() => node.waitForPeers([sdk.Protocols.Relay]), 'lightPush and filter'],
-      [() => node.dial(node.peerId, [sdk.Protocols.Relay]), 'lightPush and filter'],
+      [() => node.waitForPeers([sdk.Protocols.Relay]), '`node.lightPush` and `node.filter`'],
+      [() => node.dial(node.peerId, [sdk.Protocols.Relay]), '`node.lightPush` and `node.filter`'],
       [() => node.libp2p.handle('/mine', () => {}), 'your own libp2p'],
       [() => node.libp2p.peerStore.merge(node.peerId, {}), 'your own libp2p'],
       [() => sdk.defaultLibp2p(), 'your own libp2p'],

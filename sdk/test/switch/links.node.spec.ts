@@ -65,14 +65,14 @@ describeOnPosix('npm run switch, with linked libraries', () => {
       const before = snapshot(work)
       const { code, output } = await sandbox.runSwitch('work/app', /resolves to/)
       expect(snapshot(work)).to.eql(before)
-      expect(output).to.match(/Interrupted[^]*as it was/)
+      expect(output).to.match(/Interrupted[^]*The app and its linked libraries have been restored/)
       expect(code).to.equal(1)
     })
 
     it('switches them, also for an install in their own folders', async () => {
       const { code, output } = await sandbox.runSwitch('work/app')
       expect(code, output).to.equal(0)
-      expect(output).to.match(/did not agree.*\n {2}x@1\.0\.0/)
+      expect(output).to.match(/was out of sync.*\n {2}x@1\.0\.0/)
       expect(['app', 'app/inner', 'outer'].map(readSdkName)).to.eql(Array(3).fill('waku-light-sdk'))
       expect(existsSync(join(work, 'app/inner/node_modules', SDK))).to.equal(false)
       expect(existsSync(join(work, 'outer/.waku-light'))).to.equal(true)

@@ -42,7 +42,7 @@ const REFUSALS: [string, Record<string, string>, string][] = [
   [
     'two kinds of lock files',
     { 'package.json': WITH_SDK, 'package-lock.json': '{}', 'pnpm-lock.yaml': '' },
-    'lock files of npm and pnpm'
+    'lock files for npm and pnpm'
   ]
 ]
 
@@ -98,7 +98,7 @@ describeOnPosix('npm run switch', () => {
     const before = readInstalled(app)
     write({ 'node_modules/b/package.json': '{ "name": "b", "version": "1.1.0" }' })
     const moves = findMoves(before, readInstalled(app))
-    expect(moves).to.eql([{ text: 'b of a@1.0.0: 1.0.0 -> 1.1.0', isOfApp: true }])
+    expect(moves).to.eql([{ text: 'b (used by a@1.0.0): 1.0.0 -> 1.1.0', isOfApp: true }])
   })
 
   it('restores a node_modules that is a symbolic link, which npm replaces with a folder', async function () {
@@ -156,7 +156,7 @@ describeOnPosix('npm run switch', () => {
     write({ 'package.json': WITH_SDK })
     const backup = backUp(await findApp(root))
     rmSync(join(root, '.waku-light-backup'), { recursive: true })
-    expect(() => backup.restore()).to.throw('is gone')
+    expect(() => backup.restore()).to.throw('is missing or incomplete')
     expect(read('package.json')).to.equal(WITH_SDK)
   })
 
@@ -185,7 +185,9 @@ describeOnPosix('npm run switch', () => {
       const app = await findApp(root)
       expect(await installOriginal(app)).to.equal(false)
       write({ 'package.json': '{ "dependencies": { "other": "1.0.0" } }' })
-      expect(await installOriginal(app).catch(String)).to.match(/cannot be installed.*\.npmrc/)
+      expect(await installOriginal(app).catch(String)).to.match(
+        /Could not install the existing dependencies.*\.npmrc/
+      )
     } finally {
       process.env = env
       registry.close()

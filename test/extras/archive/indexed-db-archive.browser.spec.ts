@@ -105,7 +105,9 @@ describe('createIndexedDbArchive', () => {
       await archive.prune({ maxCount: 0, contentTopics: [] } as never)
     })
     expect(warnings).to.have.length(4)
-    expect(warnings.join()).to.match(/ignores timeout.*another database.*another topic.*all topics/)
+    expect(warnings.join()).to.match(
+      /ignores the unknown option timeout;.*different database.*different topic.*all topics/
+    )
   })
 
   describe('with another connection to the same database', () => {

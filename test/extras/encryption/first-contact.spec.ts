@@ -49,7 +49,7 @@ describe('an inbox codec', () => {
     const written = await between(ada, agent).encode('hello', { contentTopic, writtenAt: 1n })
     const message = { payload: new Uint8Array(written.payload), version: 1 }
     const error = await failureOf(() => inbox.decode({ ...message, contentTopic: '/app/1/b/text' }))
-    expect(error.message).to.include('another topic')
+    expect(error.message).to.include('a different content topic')
   })
 
   it('is not what a missing or misspelled public key gives', async () => {

@@ -34,7 +34,7 @@ describe('encrypted, against replays', () => {
 
   it('refuses a message on another topic, unless it names none', async () => {
     const moved = { ...(await write(room)), contentTopic: '/app/1/b/text' }
-    expect(await errorOf(room.decode(moved))).to.contain('another topic')
+    expect(await errorOf(room.decode(moved))).to.contain('a different content topic')
     const plain = await room.decode({ ...moved, ...(await encrypt(key, { key })) })
     expect(plain).to.deep.equal({ data: key, signer: undefined })
   })

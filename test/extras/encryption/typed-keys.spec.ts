@@ -47,6 +47,6 @@ describe('keys as people paste them', () => {
       )
     })
     expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.contain('white space').and.not.contain('sesame')
+    expect(warnings[0]).to.contain('whitespace').and.not.contain('sesame')
   })
 })

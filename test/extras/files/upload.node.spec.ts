@@ -322,7 +322,7 @@ describe('uploadFile', () => {
 
   it('says so if the network wants proofs', async () => {
     node.onPush = () => ({ statusCode: 420, statusDesc: 'RLN validation failed' })
-    expect((await failureOf(upload())).message).to.contain('pass the option proof')
+    expect((await failureOf(upload())).message).to.contain('pass the `proof` option')
   })
 
   for (const isDown of [false, true]) {

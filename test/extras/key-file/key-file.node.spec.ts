@@ -90,8 +90,12 @@ describe('a key file', () => {
       'f'.repeat(64)
     ]) {
       write(content)
-      await expectFailure(loadKeyFile(file), 'ERR_STORAGE', 'holds no private key')
-      await expectFailure(saveKeyFile(file, keys.privateKey), 'ERR_STORAGE', 'holds no private key')
+      await expectFailure(loadKeyFile(file), 'ERR_STORAGE', 'does not contain a valid private key')
+      await expectFailure(
+        saveKeyFile(file, keys.privateKey),
+        'ERR_STORAGE',
+        'does not contain a valid private key'
+      )
       expect(readFileSync(file, 'utf8')).to.equal(content)
     }
   })
@@ -109,7 +113,11 @@ describe('a key file', () => {
   it('takes the key of another device, but never in place of a different one', async () => {
     expect(await saveKeyFile(file, keys.privateKey)).to.deep.equal(keys)
     expect(await saveKeyFile(file, keys.privateKey)).to.deep.equal(keys)
-    await expectFailure(saveKeyFile(file, createKeyPair().privateKey), 'ERR_STORAGE', 'another key')
+    await expectFailure(
+      saveKeyFile(file, createKeyPair().privateKey),
+      'ERR_STORAGE',
+      'a different key'
+    )
     await expectFailure(saveKeyFile(file, text as never), 'ERR_INVALID_ARGUMENT', 'parseKey')
     expect(await loadKeyFile(file)).to.deep.equal(keys)
   })
@@ -121,7 +129,7 @@ describe('a key file', () => {
     }
     await expectFailure(loadKeyFile(join(file, 'key')), 'ERR_STORAGE', 'folder does not exist')
     symlinkSync(join(folder, 'missing'), file)
-    await expectFailure(loadKeyFile(file), 'ERR_STORAGE', 'is a link')
+    await expectFailure(loadKeyFile(file), 'ERR_STORAGE', 'is a symbolic link')
     mkdirSync(join(folder, 'missing'))
     await expectFailure(loadKeyFile(file), 'ERR_STORAGE', 'not a key file')
   })

@@ -170,7 +170,7 @@ describe('discovery', () => {
     const light = await start({ network: await publish(...records) })
     const { lastError } = await until(light, (state) => state.lastError !== undefined)
     expect(lastError).to.include({ code: 'ERR_NO_USABLE_PEER' })
-    expect(lastError?.message).to.match(/enrtree:.*no further nodes/)
+    expect(lastError?.message).to.match(/enrtree:.*no other usable nodes/)
     expect(light.peers.map(({ error }) => (error as { code?: string }).code)).to.have.members([
       'ERR_ADDRESS',
       'ERR_ADDRESS',

@@ -37,12 +37,12 @@ describe('slips in the input of a push or an outbox', () => {
   })
 
   for (const [warning, call] of Object.entries({
-    'contentTopic has stray': () => push({ contentTopic: '/app/1/a/proto\r' }),
+    'contentTopic contains stray': () => push({ contentTopic: '/app/1/a/proto\r' }),
     pubsubTopic: () => enqueue({}, { pubsubTopic: '/waku/2/rs/1/0 ' }),
     milliseconds: () => push({ timestamp: BigInt(Date.now()) }),
-    'use the option timeoutMs': () => push({}, { timeout: 5 }),
-    'use the option proof': () => push({ rateLimitProof: Uint8Array.of(1) }),
-    'use the option pubsubTopic': () => enqueue({ pubsubTopic: '/waku/2/rs/1/0' }),
+    'use the `timeoutMs` option': () => push({}, { timeout: 5 }),
+    'use the `proof` option': () => push({ rateLimitProof: Uint8Array.of(1) }),
+    'use the `pubsubTopic` option': () => enqueue({ pubsubTopic: '/waku/2/rs/1/0' }),
     'retry should be true or false': () => push({}, { retry: 'false' }),
     'like Date.now': () => enqueue({}, {}, { clock: () => 1_700_000_000 })
   })) {

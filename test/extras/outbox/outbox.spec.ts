@@ -898,7 +898,7 @@ describe('createOutbox', () => {
           await world.clock.pass(200)
         }
       })
-      expect(warnings.join()).to.include('forgets undelivered entries')
+      expect(warnings.join()).to.include('is dropping undelivered entries')
       expect(outbox.list().map(({ id }) => id)).to.deep.equal(['1', '2', '3'])
       expect(await outbox.message('1')).to.deep.equal(large)
     })

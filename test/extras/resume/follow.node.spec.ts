@@ -330,7 +330,7 @@ describe('Resume.follow', () => {
       await world.archive.close()
       await failure(() => createResume(world.components()).follow(controller.signal as never))
     })
-    expect(warnings.join()).to.match(/needs a store.*milliseconds.*follow\(\{ signal/)
+    expect(warnings.join()).to.match(/needs a store client.*milliseconds.*follow\(\{ signal/)
   })
 
   it('does not subscribe if nodes must not learn the topics', async () => {

@@ -393,7 +393,7 @@ describe('a receiver', () => {
       'pubsubTopic'
     )
     expect(() => receiver.subscribe({ contentTopic: 'lobby' }, () => {}))
-      .to.throw('contentTopic must have the form')
+      .to.throw('contentTopic must start with "/" and have the form')
       .with.property('code', 'ERR_INVALID_ARGUMENT')
     receiver.subscribe({ contentTopic: 'lobby', pubsubTopic }, () => {})
     expect(() => createReceiver({} as never)).to.throw('components.store')

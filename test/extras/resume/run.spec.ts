@@ -272,7 +272,7 @@ describe('Resume.run', () => {
       expect(() => create(world, options), JSON.stringify(options)).to.throw()
     }
     const none = { store: undefined }
-    expect(() => create(world, {}, none)).to.throw('must have a store or a filter')
+    expect(() => create(world, {}, none)).to.throw('must include a store client or a filter client')
     const error = await failure(() => create(world).loadOlder(0))
     expect(error).to.have.property('code', 'ERR_INVALID_ARGUMENT')
   })

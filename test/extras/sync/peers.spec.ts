@@ -27,11 +27,11 @@ describe('createSync, with peers that differ', () => {
 
   it('says so if the node does not offer sync, and warns about unknown options', async () => {
     const { sync } = await startSync(Object.assign(a, { servicePeers: { candidates } }), [])
-    expect(await sync.syncNow().catch(String)).to.contain('does not offer Waku Sync')
+    expect(await sync.syncNow().catch(String)).to.contain('does not support Waku Sync')
     const [warning] = await warningsOf(() =>
       sync.syncNow({ timeStart: 1n } as object).catch(String)
     )
-    expect(warning).to.match(/ignores timeStart.*from/)
+    expect(warning).to.match(/ignores the unknown option timeStart.*from/)
   })
 
   it('follows a peer to another shard', async () => {
