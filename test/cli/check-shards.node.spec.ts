@@ -46,7 +46,7 @@ describe('waku-light check at an own node with the cluster id of a public networ
   it('names the shards that clients use and the node lacks', async () => {
     const { url } = await startNode({ clusterId: 1, shardCount: 6 })
     const { code, stdout } = await command(['check', url])
-    expect([code, stdout.includes('Clients also use 6, 7')]).to.deep.equal([0, true])
+    expect([code, stdout.includes('Clients also use shards 6, 7')]).to.deep.equal([0, true])
   })
 })
 

@@ -105,7 +105,7 @@ describe('waku-light check', () => {
     const quiet = await command(['check', address])
     expect(listSteps(quiet.stdout), quiet.stdout).to.deep.equal(steps)
     expect([quiet.code, service.messageCount()]).to.deep.equal([0, 0])
-    expect(quiet.stdout).to.include('were not tried: --publish').and.not.include('works')
+    expect(quiet.stdout).to.include('Pass --publish to also test').and.not.include('works')
     const loud = await command(['check', address, '--publish'])
     expect(listSteps(loud.stdout)).to.deep.equal([...steps, 'publish', 'received', 'stored'])
     expect(loud.stdout).to.match(/ok +handshake .* \([1-9]\d* ms\)$/m)
@@ -114,19 +114,23 @@ describe('waku-light check', () => {
 
   it('names an unknown host, a closed port, and each wrong port of a node', async () => {
     const { ws, wss, tcp, admin } = await startAllPorts()
-    await expectFailure(['wss://node.localhost'], 'name', 'cannot be looked up (ENOTFOUND)')
-    await expectFailure([`ws://127.0.0.1:${await closedPort()}`], 'port', 'nothing listens')
+    await expectFailure(
+      ['wss://node.localhost'],
+      'name',
+      'cannot resolve node.localhost (ENOTFOUND)'
+    )
+    await expectFailure([`ws://127.0.0.1:${await closedPort()}`], 'port', 'nothing is listening')
     await expectFailure([`wss://127.0.0.1:${ws}`], 'tls', 'Use ws:// instead')
     await expectFailure([`ws://127.0.0.1:${wss}`], 'websocket', 'Use wss:// instead')
     for (const [scheme, step] of [
       ['ws', 'websocket'],
       ['wss', 'tls']
     ] as const) {
-      await expectFailure([`${scheme}://127.0.0.1:${tcp}`], step, "libp2p's plain tcp port")
+      await expectFailure([`${scheme}://127.0.0.1:${tcp}`], step, "libp2p's plain TCP port")
       await expectFailure(
         [`${scheme}://127.0.0.1:${admin}`],
         step,
-        `admin port, for health and metrics\nUse the port of the node's /ws or /wss address. It listens on /ip4/127.0.0.1/tcp/${ws}/ws`
+        `admin port, for health and metrics\nUse the port of the node's /ws or /wss address. The node listens on /ip4/127.0.0.1/tcp/${ws}/ws`
       )
     }
   })
@@ -140,9 +144,13 @@ describe('waku-light check', () => {
     expect(await listening.ended).to.include({ code: 0, stdout: 'hi\n' })
     expect(await command(['history', TOPIC, '-n', at(tcp)])).to.include({ stdout: 'hi\n' })
     const { code, stdout } = await command(['check', at(tcp), '--publish'])
-    expect(stdout).to.match(/warn +websocket +none: pages cannot reach[^]*ok +stored/)
+    expect(stdout).to.match(/warn +websocket +not available: browsers cannot connect[^]*ok +stored/)
     expect(code).to.equal(0)
-    await expectFailure([at(tcp), '--origin', 'https://app.example'], 'websocket', 'pages cannot')
+    await expectFailure(
+      [at(tcp), '--origin', 'https://app.example'],
+      'websocket',
+      'browsers cannot'
+    )
     await expectFailure([at(ws)], 'tcp', 'add /ws after')
     await expectFailure([at(wss)], 'tcp', 'add /wss after')
     await expectFailure([at(admin)], 'tcp', 'admin port')
@@ -152,7 +160,7 @@ describe('waku-light check', () => {
     const { ws, tcp } = await startAllPorts()
     const both = [`/ip4/127.0.0.1/tcp/${tcp}`, `/ip4/127.0.0.1/tcp/${ws}/ws`]
     const { code, stdout } = await command(['check', ...both, '--origin', 'https://app.example'])
-    expect([code, stdout.includes('plain tcp')]).to.deep.equal([0, false])
+    expect([code, stdout.includes('plain TCP')]).to.deep.equal([0, false])
   })
 
   it("recognises libp2p's greeting if it comes in pieces", async () => {
@@ -180,7 +188,7 @@ describe('waku-light check', () => {
     await expectFailure(
       [`wss://localhost:${wss}`],
       'tls',
-      'is for IP Address:127.0.0.1, not for localhost',
+      'is for IP Address:127.0.0.1, not localhost',
       ['127.0.0.1']
     )
     const { now } = Date
@@ -197,24 +205,31 @@ describe('waku-light check', () => {
     await expectFailure(
       [`${url}/waku`],
       'websocket',
-      'HTTP 404: a web server answers, but has no websocket at the path /waku'
+      'HTTP 404: a web server responded, but it has no WebSocket endpoint at /waku'
     )
     await expectFailure([`${url}/200`], 'websocket', 'Upgrade and Connection')
-    await expectFailure([`${url}/301`], 'websocket', 'a redirect to https://elsewhere.example/')
-    await expectFailure([`${url}/403`], 'websocket', 'the server is up, but refuses this client')
+    await expectFailure([`${url}/301`], 'websocket', 'redirected to https://elsewhere.example/')
+    await expectFailure([`${url}/403`], 'websocket', 'the server is up, but rejected this client')
     await expectFailure(
       [url, '--origin', 'https://app.example/'],
       'websocket',
-      'refuses pages from https://app.example'
+      'rejected the origin https://app.example'
     )
-    await expectFailure([`${url}/502`], 'websocket', 'the node behind it does not')
-    await expectFailure([`${url}/502`], 'websocket', 'If it runs, it may be full')
+    await expectFailure([`${url}/502`], 'websocket', 'the node behind it did not')
+    await expectFailure(
+      [`${url}/502`],
+      'websocket',
+      'If the node is running, it may be at its connection limit'
+    )
     await expectFailure([`${url}/429`], 'websocket', 'limit_req')
   })
 
   it('names the limit at a node that has too many connections', async () => {
     for (const [limits, named] of [
-      [{ maxConnections: 1 }, 'If the address is right, the node is full: raise --max-connections'],
+      [
+        { maxConnections: 1 },
+        'If the address is right, the node may have reached its connection limit; raise --max-connections'
+      ],
       [{ maxConnectionsPerAddress: 1 }, '--max-connections-per-address'],
       [{ maxConnectionsPerAddress: 1, trustedProxies: ['127.0.0.1'] }, 'HTTP 429: the node has too']
     ] as const) {
@@ -259,13 +274,21 @@ describe('waku-light check', () => {
       while (
         (await new LightPushClient(other).push(message, { retry: false })).status !== 'failed'
       );
-      await expectFailure([url, ...flags!.split(' ')], 'publish', "Free space on the node's disk")
+      await expectFailure(
+        [url, ...flags!.split(' ')],
+        'publish',
+        "Free up space on the node's disk"
+      )
     })
   })
 
   it('tells a failing authorize from a failing database', async () => {
     for (const [statusCode, statusDesc, advice] of [
-      [503, 'the node cannot check permissions just now', 'authorize function throws'],
+      [
+        503,
+        'the node cannot check permissions right now; try again later',
+        '`authorize` function threw'
+      ],
       [500, 'database error', 'database or disk may have failed']
     ] as const) {
       await expectFailure([await startAnswering({ statusCode, statusDesc })], 'store', advice)
@@ -295,18 +318,18 @@ describe('waku-light check', () => {
     await expectFailure(
       [`${url}/p2p/${OTHER_PEER}`],
       'handshake',
-      `has the peer id ${service.peerId}, not ${OTHER_PEER}`
+      `peer id is ${service.peerId}, not ${OTHER_PEER}`
     )
-    await expectFailure([url, '--cluster-id', '7'], 'cluster', 'Use --cluster-id 66')
+    await expectFailure([url, '--cluster-id', '7'], 'cluster', 'Pass --cluster-id 66')
     await expectFailure(
       [url, '--cluster-id', '7', '--shard', '1'],
       'cluster',
-      'Use --cluster-id 66'
+      'Pass --cluster-id 66'
     )
-    await expectFailure([url, '--shard', '2'], 'shards', 'serves 1, but not /waku/2/rs/66/2')
+    await expectFailure([url, '--shard', '2'], 'shards', 'serves shard 1, but not /waku/2/rs/66/2')
     const bare = await startScriptedNode()
     onCleanUp(() => bare.stop())
-    await expectFailure([bare.address], 'services', 'offers neither')
+    await expectFailure([bare.address], 'services', 'does not offer light push, filter or store')
     await expectFailure(
       [(await startNode({ standalone: false })).url, '--publish'],
       'publish',
@@ -318,7 +341,7 @@ describe('waku-light check', () => {
     const address = await startAnswering({ statusCode: 403, statusDesc: 'not\x1b yours' })
     const { code, stdout } = await command(['check', address])
     expect(stdout).to.match(
-      /refused +store +the node does not allow this \(403: not\\u001b yours\) \(\d+ ms\)\n.*--topic/
+      /refused +store +the node denied the request \(403: not\\u001b yours\) \(\d+ ms\)\n.*--topic/
     )
     expect(stdout)
       .to.match(/refused +filter/)
@@ -351,13 +374,15 @@ describe('waku-light check', () => {
     await expectFailure(
       [url, '--origin', 'https://other.example'],
       'websocket',
-      'refuses pages from https://other.example'
+      'rejected the origin https://other.example'
     )
     const all = await command(['history', '-n', url])
-    expect(all.stderr).to.include('does not allow this (403').and.include('Name a content topic')
+    expect(all.stderr)
+      .to.include('denied the request (403')
+      .and.include('Try specifying a content topic')
     const foreign = await command(['sub', '/other/1/x/json', '-n', url])
     expect(foreign.stderr).to.include(
-      'cannot listen on /other/1/x/json: the node does not allow this (403'
+      'cannot listen on /other/1/x/json: the node denied the request (403'
     )
     expect([all.code, foreign.code]).to.deep.equal([1, 1])
   })
@@ -365,7 +390,7 @@ describe('waku-light check', () => {
   it('checks every address, and fails if one does', async () => {
     const { url } = await startNode()
     const { code, stdout } = await command(['check', `ws://127.0.0.1:${await closedPort()}`, url])
-    expect(stdout).to.match(/The step "port" failed[^]*The node answers/)
+    expect(stdout).to.match(/The "port" step failed[^]*The node is responding/)
     expect(code).to.equal(1)
   })
 })
@@ -378,14 +403,15 @@ describe('a websocket that does not open, in Node', () => {
       const { ws, wss, tcp, admin } = await startAllPorts()
       const web = await startWebServer()
       const causes = {
-        [`ws://127.0.0.1:${await closedPort()}`]: 'ECONNREFUSED: nothing listens on this port',
+        [`ws://127.0.0.1:${await closedPort()}`]:
+          'the node is not running, or the port is wrong (ECONNREFUSED)',
         [`ws://127.0.0.1:${admin}`]:
-          "HTTP 404: a web server answers, but no websocket: the path is wrong, or this is the node's admin port",
-        [`ws://127.0.0.1:${tcp}`]: "libp2p's tcp port",
-        [`wss://127.0.0.1:${ws}`]: 'ws and wss are mixed up',
-        [`wss://127.0.0.1:${admin}`]: 'does not speak TLS',
+          "the server rejected the WebSocket upgrade; the path may be wrong, or this may be the node's admin port (HTTP 404)",
+        [`ws://127.0.0.1:${tcp}`]: "check that this is the node's WebSocket port",
+        [`wss://127.0.0.1:${ws}`]: 'the scheme (ws:// or wss://) is right',
+        [`wss://127.0.0.1:${admin}`]: 'does not use TLS',
         [`wss://127.0.0.1:${wss}`]: 'the certificate is self-signed',
-        [`${web}/403`]: 'HTTP 403: the server refuses this client',
+        [`${web}/403`]: 'the server rejected this client (HTTP 403)',
         [`${web}/502`]: 'a proxy that cannot reach the node',
         'ws://127.0.0.1:1': 'browsers and Node.js block this port'
       }
@@ -393,7 +419,7 @@ describe('a websocket that does not open, in Node', () => {
         const node = await HOSTS[host]({ serviceNodes: [address] })
         const { message } = await caught(node.network())
         await node.close()
-        expect(message).to.include('did not open').and.include(cause)
+        expect(message).to.include(`cannot connect to ${address}`).and.include(cause)
       }
     })
   }

@@ -13,9 +13,12 @@ import {
   formatKey,
   type RoomKeys
 } from 'waku-light/encryption'
+import { ConnectionError } from 'waku-light/errors'
 import { loadKeyFile } from 'waku-light/key-file'
 import { createLightNode } from 'waku-light/node'
+import { USE_NEW_KEY } from '../../src/base/lib/shared-texts.ts'
 import type { Context } from '../../src/cli/context.ts'
+import { describeError } from '../../src/cli/failures.ts'
 import { parseCommandLine } from '../../src/cli/flags.ts'
 import { readCipher } from '../../src/cli/keys.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -181,25 +184,31 @@ describe('waku-light: keys', () => {
     )
   })
 
+  it('names its own flag and variable if a node has locked the peer key out', () => {
+    expect(describeError(new ConnectionError(`to reconnect now, ${USE_NEW_KEY}`))).to.equal(
+      'to reconnect now, omit --peer-key-file and unset WAKU_LIGHT_PEER_KEY'
+    )
+  })
+
   it('refuses keys in arguments and keys that do not fit, and never shows them', async () => {
     const key = `k${formatKey(createKey()).slice(1)}`
     const cases: [string[], Record<string, string>, string][] = [
       [['--key', key], {}, 'use --key-file'],
       [[`--private-key=${key}`], {}, 'use --private-key-file'],
-      [['--peer-key-file', key], {}, '--peer-key-file must name a file'],
+      [['--peer-key-file', key], {}, 'cannot read the file passed to --peer-key-file'],
       [['--peer-key-file', save('')], {}, '--peer-key-file is empty'],
       [['--peer-key-file', join(createFolder(), 'a', 'b')], {}, 'its folder does not exist'],
-      [['--key-file', key], {}, '--key-file must name a file'],
+      [['--key-file', key], {}, 'cannot read the file passed to --key-file'],
       [['--key-file', save(key.slice(0, 40))], {}, 'the key in --key-file has 40 characters'],
       [['--key-file', save(key.repeat(100))], {}, '--key-file is too large'],
-      [['--passphrase-file', save(Buffer.from('hörse', 'latin1'))], {}, 'is not UTF-8'],
-      [[], { WAKU_LIGHT_PASSPHRASE: 'h\ufffdrse' }, 'WAKU_LIGHT_PASSPHRASE is not UTF-8'],
-      [['--passphrase-file', save(Buffer.from('þorn', 'latin1'))], {}, 'is not UTF-8'],
+      [['--passphrase-file', save(Buffer.from('hörse', 'latin1'))], {}, 'is not valid UTF-8'],
+      [[], { WAKU_LIGHT_PASSPHRASE: 'h\ufffdrse' }, 'WAKU_LIGHT_PASSPHRASE is not valid UTF-8'],
+      [['--passphrase-file', save(Buffer.from('þorn', 'latin1'))], {}, 'is not valid UTF-8'],
       [['--key-file', save(`# room\n${key.slice(0, 40)}`)], {}, 'has 40 characters'],
       [[], { WAKU_LIGHT_KEY: '' }, 'WAKU_LIGHT_KEY is empty'],
       [[], { WAKU_LIGHT_PUBLIC_KEY: key }, 'WAKU_LIGHT_PUBLIC_KEY must be a secp256k1 public key'],
-      [[], { WAKU_LIGHT_PRIVATE_KEY: key }, 'a private key only signs'],
-      [[], { WAKU_LIGHT_KEY: key, WAKU_LIGHT_PASSPHRASE: key }, 'give only one']
+      [[], { WAKU_LIGHT_PRIVATE_KEY: key }, 'a private key alone cannot encrypt'],
+      [[], { WAKU_LIGHT_KEY: key, WAKU_LIGHT_PASSPHRASE: key }, 'pass only one']
     ]
     for (const [args, env, named] of cases) {
       const { code, stderr } = await command(

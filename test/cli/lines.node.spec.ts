@@ -110,7 +110,7 @@ describe('waku-light pub --lines', () => {
     await running.hasResults(1)
     await service.close()
     running.stdin.write('during\nafter\n')
-    await running.says('line 2: trying again')
+    await running.says('line 2: will retry')
     await startNode({ database, listen })
     await running.hasResults(3)
     running.stdin.end()

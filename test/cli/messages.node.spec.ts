@@ -133,7 +133,7 @@ describe('waku-light pub, sub and history', () => {
     expect(none.stderr).to.include('no messages on /waku/2/rs/66/')
     const unquoted = ['--shard', '0', '--since', '2020-05-01', '14:00']
     expect((await command(['history', ...unquoted, '-n', url])).stderr).to.include(
-      '14:00 is taken as a topic'
+      '14:00 was treated as a topic'
     )
     const range = ['--since', '2020-05-01', '14:00', '+02:00', '--until', '2020/5/2 UTC']
     expect((await command(['history', ...range, TOPIC, '-n', url])).stderr).to.include(
@@ -157,8 +157,25 @@ describe('waku-light pub, sub and history', () => {
     ]) {
       const { code, stdout, stderr } = await command([...args, '-n', closed])
       expect({ code, stdout }).to.deep.equal({ code: 1, stdout: '' })
-      expect(stderr).to.include('nothing listens on this port')
+      expect(stderr).to.include('the node is not running, or the port is wrong')
+      expect(stderr.match(/cannot connect|127\.0\.0\.1/g), stderr).to.deep.equal([
+        'cannot connect',
+        '127.0.0.1'
+      ])
     }
+  })
+
+  it('prints the address of each unreachable node once', async () => {
+    const port = await closedPort()
+    const nodes = ['-n', `ws://127.0.0.1:${port}`, '-n', `/ip4/127.0.0.1/tcp/${port}`]
+    const { code, stderr } = await command(['history', TOPIC, ...nodes])
+    expect(stderr.match(/cannot connect|127\.0\.0\.1/g), stderr).to.deep.equal([
+      'cannot connect',
+      '127.0.0.1',
+      'cannot connect',
+      '127.0.0.1'
+    ])
+    expect(code).to.equal(1)
   })
 
   it('takes the shard from flags, and refuses another cluster [slow]', async () => {
@@ -179,13 +196,13 @@ describe('waku-light pub, sub and history', () => {
         stdout: 'hi\n'
       })
     }
-    for (const flags of [
-      ['--cluster-id', '7'],
-      ['--cluster-id', '7', '--shard-count', '8']
-    ]) {
+    for (const [flags, named] of [
+      [['--cluster-id', '7'], 'in cluster 66, not cluster 7'],
+      [['--cluster-id', '7', '--shard-count', '8'], 'in cluster 66, not in cluster 7']
+    ] as const) {
       const { code, stderr } = await command(['history', TOPIC, '-n', url, ...flags])
       expect(code).to.equal(1)
-      expect(stderr).to.include('in cluster 66, not in cluster 7')
+      expect(stderr).to.include(named)
     }
   })
 
@@ -227,8 +244,9 @@ describe('waku-light pub, sub and history', () => {
     const partial = await command(['history', TOPIC, '-q', ...nodes])
     expect(partial).to.include({ code: 3, stdout: '1\n2\n' })
     expect(partial.stderr).to.match(
-      new RegExp(`^waku-light: messages may be missing.*${second.port}.*nothing listens.*\n$`)
+      new RegExp(`^waku-light: messages may be missing.*${second.port}.*is not running.*\n$`)
     )
+    expect(partial.stderr.match(/127\.0\.0\.1/g), partial.stderr).to.have.length(1)
   })
 
   it('says that the first node has not confirmed a history [slow]', async () => {
@@ -237,7 +255,9 @@ describe('waku-light pub, sub and history', () => {
     const nodes = ['-n', `ws://127.0.0.1:${await closedPort()}`, '-n', url]
     const { code, stdout, stderr } = await command(['history', TOPIC, '-q', ...nodes])
     expect([code, stdout]).to.deep.equal([3, 'hi\n'])
-    expect(stderr).to.include('the first node that serves its shard has not confirmed it')
+    expect(stderr).to.include(
+      'the primary node (the first one listed that serves the shard) failed'
+    )
     expect(stderr).to.not.include('old store protocol')
   })
 
@@ -266,7 +286,7 @@ describe('waku-light pub, sub and history', () => {
     for (const digit of '12345678') {
       await pusher.push({ contentTopic: TOPIC, payload: Buffer.alloc(10_000, digit) })
     }
-    await Promise.all([fast.ended, cramped.says('the output is read too slowly')])
+    await Promise.all([fast.ended, cramped.says('the output is being read too slowly')])
     expect(await roomy.read()).to.include({ code: 0, firsts: '123456' })
     const { code, firsts } = await cramped.read()
     expect(code).to.equal(1)
@@ -293,6 +313,24 @@ describe('waku-light pub, sub and history', () => {
     expect(stderr).to.include('no relay peer').and.not.include('--standalone')
   })
 
+  it('says that it cannot generate the proof that a node asks for', async () => {
+    const strict = await startAnswering({ statusCode: 400, statusDesc: 'RLN validation failed' })
+    const { code, stderr } = await command(['pub', TOPIC, 'hi', '-n', strict])
+    expect(stderr)
+      .to.include('requires a rate limit proof, which this command cannot generate')
+      .and.not.include('`proof`')
+    expect(code).to.equal(1)
+  })
+
+  it('refuses a message that is too large without advising a module of the library', async () => {
+    const { url } = await startNode()
+    const { code, stderr } = await command(['pub', TOPIC, 'x'.repeat(200_000), '-n', url])
+    expect(stderr)
+      .to.match(/message of \d+ bytes exceeds the limit of 152576 bytes\n$/)
+      .and.not.include('waku-light/files')
+    expect(code).to.equal(1)
+  })
+
   it('stops reading endless input at the limit', async () => {
     let chunks = 0
     const endless = new Readable({
@@ -305,7 +343,7 @@ describe('waku-light pub, sub and history', () => {
       openStdin: () => endless
     })
     expect(code).to.equal(1)
-    expect(stderr).to.include('exceeds the limit of 152576 bytes')
+    expect(stderr).to.include('exceeds the message size limit of 152576 bytes')
     expect(chunks).to.be.below(10)
   })
 
@@ -314,7 +352,7 @@ describe('waku-light pub, sub and history', () => {
     for (const args of [['pub', TOPIC, 'hi'], ['sub', TOPIC], ['history', TOPIC], ['history']]) {
       const { code, stderr } = await command([...args, '-n', address])
       expect(stderr)
-        .to.include(`the node does not allow this (403: ${ESCAPED})`)
+        .to.include(`the node denied the request (403: ${ESCAPED})`)
         .and.not.include('listening')
       expect(code, stderr).to.equal(1)
     }
@@ -341,7 +379,7 @@ describe('waku-light pub, sub and history', () => {
     const cut = await command(['history', TOPIC, '-n', failing])
     expect(cut).to.include({ code: 1, stdout: 'A\n' })
     expect(cut.stderr)
-      .to.include('the history is incomplete after 1 message')
+      .to.include('the history is incomplete (stopped after 1 message)')
       .and.include(`--since ${message.timestamp}`)
     const damaging = await startAnswering(status, () => ({
       statusCode: 200,
@@ -380,10 +418,10 @@ describe('waku-light pub, sub and history', () => {
       statusCode
     }))
     const listening = start(['sub', TOPIC, '-n', address])
-    await listening.says('by polling the store: the node does not allow this')
+    await listening.says('by polling the store: the node denied the request')
     statusCode = 403
     const { code, stderr } = await listening.ended
-    expect(stderr).to.include(`cannot listen on ${TOPIC}: the node does not allow this`)
+    expect(stderr).to.include(`cannot listen on ${TOPIC}: the node denied the request`)
     expect(code).to.equal(1)
   })
 
@@ -398,7 +436,7 @@ describe('waku-light pub, sub and history', () => {
     await command(['pub', TOPIC, 'before', '-n', url, '--ephemeral'])
     await waitFor('the first message', () => listening.output.stdout)
     await service.close()
-    await listening.says('trying again')
+    await listening.says('will retry')
     const elsewhere = await startNode(files)
     await command(['pub', TOPIC, 'during', '-n', elsewhere.url])
     await elsewhere.service.close()
@@ -429,8 +467,8 @@ describe('waku-light pub, sub and history', () => {
     expect(await endIn('', [])).to.include({ code: 0 })
     const short = await endIn('', ['-c', '1'])
     expect(short.code).to.equal(1)
-    expect(short.stderr).to.include('--timeout 77m has passed after 0 of 1 messages')
-    const cut = await endIn('trying again', [], () => service.close())
+    expect(short.stderr).to.include('--timeout 77m expired after 0 of 1 message\n')
+    const cut = await endIn('will retry', [], () => service.close())
     expect(cut.code).to.equal(1)
     expect(cut.stderr).to.include('messages may be missing')
   })
@@ -442,7 +480,7 @@ describe('waku-light pub, sub and history', () => {
     const node = `ws://127.0.0.1:${(silent.address() as AddressInfo).port}`
     for (const args of [['check'], ['pub', TOPIC, 'hi'], ['sub', TOPIC], ['history']]) {
       const { code, stdout, stderr } = await command([...args, '-n', node, '--timeout', '50ms'])
-      expect(stdout + stderr).to.include('--timeout 50ms has passed')
+      expect(stdout + stderr).to.include('--timeout 50ms expired')
       expect(code).to.equal(1)
     }
   })
@@ -463,7 +501,7 @@ describe('waku-light pub, sub and history', () => {
     expect(await write('history', TOPIC)).to.include({
       code: 1,
       stderr:
-        'waku-light: the history is incomplete after 0 messages: cannot write the output: no space\n'
+        'waku-light: the history is incomplete (stopped after 0 messages): cannot write the output: no space\n'
     })
   })
 })

@@ -75,8 +75,8 @@ describe('waku-light with a long history, and as a process [slow]', () => {
   it('reads no further while its reader waits, shows progress, and can be interrupted then', async () => {
     const stdout = new Writable({ write: () => undefined })
     const running = start(['history', TOPIC], { env, stdout, progressMs: 20 })
-    await running.says('now at')
-    const [, stuck] = /(\d+ messages so far, now at .*\n)/.exec(running.output.stderr)!
+    await running.says('reached')
+    const [, stuck] = /(\d+ messages so far, reached .*\n)/.exec(running.output.stderr)!
     await running.says(`${stuck}waku-light: ${stuck}waku-light: ${stuck}`)
     expect(Number.parseInt(stuck!)).to.be.at.most(100)
     running.interrupt()

@@ -220,7 +220,7 @@ describe('the times of the command', () => {
       // Each of these could be a time of day, or an offset from UTC.
       ...['2026-05-01-05:00', '2026-05-01+05:00', '2026-05-01T12-05', '2026-05-01T12:00 02:00']
     ],
-    'write an offset': [
+    'use an offset': [
       '2026-05-01 12:00 CST',
       '2026-05-01 12:00 CET', // In May, Berlin has summer time.
       '2026-05-01 12:00 Asia/Tokyo'

@@ -14,43 +14,43 @@ describe('waku-light: usage', () => {
   afterEach(cleanUp)
 
   const WRONG: readonly (readonly [args: string[], named: string])[] = [
-    [[], 'name a command'],
-    [['publish'], 'publish is not a command'],
-    [['sub', TOPIC, '--nodes', 'x'], '--nodes is not a flag; did you mean --node?'],
-    [['sub', TOPIC, '--\x1b[2J'], '--\\u001b[2J is not a flag'],
+    [[], 'specify a command'],
+    [['publish'], 'unknown command "publish"'],
+    [['sub', TOPIC, '--nodes', 'x'], 'unknown flag --nodes; did you mean --node?'],
+    [['sub', TOPIC, '--\x1b[2J'], 'unknown flag --\\u001b[2J'],
     [['pub', TOPIC, '-5', ...NODE], 'put -- before'],
     [['pub', TOPIC, '—ephemeral', ...NODE], 'did you mean --ephemeral?'],
-    [['pub', TOPIC, 'hi', '–node=x'], '–node is not a flag; did you mean --node?'],
+    [['pub', TOPIC, 'hi', '–node=x'], '–node starts with a typographic dash; did you mean --node?'],
     [['sub', TOPIC, '--node'], '--node needs a value'],
     [['sub', TOPIC, '--node', '--json'], '--node needs a value'],
-    [['sub', TOPIC, '--json=no', ...NODE], '--json takes no value'],
-    [['sub', TOPIC, '--since', '2h', ...NODE], '--since is not a flag of sub'],
+    [['sub', TOPIC, '--json=no', ...NODE], '--json does not take a value'],
+    [['sub', TOPIC, '--since', '2h', ...NODE], 'sub does not accept --since'],
     [['sub', TOPIC, '--count', '0', ...NODE], '--count must be'],
     [['sub', TOPIC, '--timeout', '5', ...NODE], '--timeout must be'],
-    [['sub', TOPIC], 'name a node with --node'],
+    [['sub', TOPIC], 'specify a node with --node'],
     [['sub', ...NODE], 'sub needs a topic'],
-    [['sub', 'lobby', ...NODE], 'the topic "lobby" must have the form'],
+    [['sub', 'lobby', ...NODE], 'the topic "lobby" must start with "/" and have the form'],
     [['sub', TOPIC, '--node', 'https://localhost'], '--node https://localhost'],
     [['sub', TOPIC, '--network', 'mars'], '--network must be one of'],
-    [['sub', TOPIC, '--shard-count', '8', ...NODE], '--shard-count needs --cluster-id'],
+    [['sub', TOPIC, '--shard-count', '8', ...NODE], '--shard-count requires --cluster-id'],
     [['sub', TOPIC, '--shard', '1024', ...NODE], '--shard must be'],
     [
       ['sub', TOPIC, '--cluster-id', '1', '--pubsub-topic', '/waku/2/rs/2/0', ...NODE],
       '--pubsub-topic is in cluster 2'
     ],
-    [['pub', TOPIC, 'two', 'words', ...NODE], 'in quotes'],
-    [['pub', TOPIC, 'app.log', '--lines', ...NODE], 'for a file, use < FILE'],
+    [['pub', TOPIC, 'two', 'words', ...NODE], 'quote the payload'],
+    [['pub', TOPIC, 'app.log', '--lines', ...NODE], 'to publish a file, use < FILE'],
     [['pub', TOPIC, 'caf\ufffd', ...NODE], 'standard input'],
     [['history', TOPIC, '--since', '2026-02-30', ...NODE], '--since must be'],
-    [['history', TOPIC, '--since', '2026-05-01', '12:00', 'CST', ...NODE], 'the zone CST'],
-    [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since is given twice'],
+    [['history', TOPIC, '--since', '2026-05-01', '12:00', 'CST', ...NODE], 'the UTC offset of CST'],
+    [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since was passed twice'],
     [['history', TOPIC, '--since', '1h', '--until', '2h', ...NODE], '--until must be later'],
     [['history', TOPIC, '--limit', '1', '--last', '1', ...NODE], '--limit and --last'],
-    [['check'], 'name a node'],
-    [['check', '/ip4/127.0.0.1/udp/2/quic-v1'], 'is neither a websocket nor a TCP'],
+    [['check'], 'specify a node'],
+    [['check', '/ip4/127.0.0.1/udp/2/quic-v1'], 'not a WebSocket or TCP'],
     [['check', 'ws://127.0.0.1:2', '--origin', 'app.example'], '--origin must be'],
-    [['check', 'ws://127.0.0.1:2', '#', 'ws://127.0.0.1:3'], 'the start of a comment'],
-    [['check', '# ws://127.0.0.1:2'], 'name a node']
+    [['check', 'ws://127.0.0.1:2', '#', 'ws://127.0.0.1:3'], 'contains a comment marker'],
+    [['check', '# ws://127.0.0.1:2'], 'specify a node']
   ]
   for (const [args, named] of WRONG) {
     it(`refuses ${JSON.stringify(args.join(' '))} in one line`, async () => {
@@ -61,6 +61,14 @@ describe('waku-light: usage', () => {
       expect({ code, stdout }).to.deep.equal({ code: 2, stdout: '' })
     })
   }
+
+  it('refuses an ENR as a node without advising an option of the library', async () => {
+    const { code, stderr } = await command(['sub', TOPIC, '--node', 'enr:-abc'])
+    expect(stderr)
+      .to.match(/^waku-light: cannot use --node .*cannot be dialed\. Use wss:\/\/HOST:PORT/)
+      .and.not.include('dnsList')
+    expect(code).to.equal(2)
+  })
 
   it('prints its version, and help for each command', async () => {
     const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
@@ -121,7 +129,7 @@ describe('waku-light: usage', () => {
     })
     expect(start('--require=./old.cjs')).to.include({
       status: 1,
-      stderr: 'waku-light: Node.js 22.13 or newer is needed, but this is 22.12.0\n'
+      stderr: 'waku-light: Node.js 22.13 or newer is required, but you are running 22.12.0\n'
     })
   })
 })
