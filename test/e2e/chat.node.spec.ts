@@ -11,6 +11,7 @@ import { type RelayingNode, startRelayingNode } from './relaying-node.ts'
 import { serveExample } from './serve-example.ts'
 
 const ROOM = 'tea room'
+const STORED = /^(Sent and saved|Saved, but)/
 const NETWORK = { clusterId: 66, shardCount: 8 }
 const TIMEOUT_MS = 150_000
 
@@ -86,7 +87,7 @@ describe('the example page [slow]', () => {
     await message(grace, 'Hello!').waitFor()
     await say(grace, 'Hello, Ada.')
     await message(ada, 'Hello, Ada.').waitFor()
-    await message(ada, 'Hello!').getByRole('img', { name: 'stored' }).waitFor()
+    await message(ada, 'Hello!').getByRole('img', { name: STORED }).waitFor()
     expect(await ada.locator('.own').count()).to.equal(1)
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
@@ -118,7 +119,7 @@ describe('the example page [slow]', () => {
       { nick: 'Eve', room: ROOM, node: addressOf(second!) },
       `#${'A'.repeat(42)}E`
     )
-    await stranger.getByText('Not shown: 2 that').waitFor()
+    await stranger.getByText('2 unreadable messages hidden.').waitFor()
     expect(await stranger.locator('#messages li').count()).to.equal(0)
 
     // A public room with the same name is another room, without keys.
@@ -225,14 +226,14 @@ describe('the example page [slow]', () => {
     const grace = await join('Grace', first!)
     const ada = await join('Ada', second!)
     await second!.stop()
-    await ada.getByText('No service node can be reached').waitFor()
+    await ada.getByText('Cannot reach a service node').waitFor()
     await say(ada, 'Written without a connection')
     await message(ada, 'Written without').getByRole('img', { name: 'Waiting' }).waitFor()
     await ada.reload()
     await message(ada, 'Written without').getByRole('img', { name: 'Waiting' }).waitFor()
     await second!.start()
     await message(grace, 'Written without').waitFor()
-    await message(ada, 'Written without').getByRole('img', { name: 'stored' }).waitFor()
+    await message(ada, 'Written without').getByRole('img', { name: STORED }).waitFor()
     expect(await message(grace, 'Written without').count()).to.equal(1)
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
@@ -249,7 +250,7 @@ describe('the example page [slow]', () => {
         input.form?.requestSubmit()
       }
     }, texts.slice(-typedCount))
-    await message(ada, 'number 60.').getByRole('img', { name: 'stored' }).waitFor()
+    await message(ada, 'number 60.').getByRole('img', { name: STORED }).waitFor()
     const grace = await join('Grace', first!, 'long room')
     await message(grace, 'number 11.').waitFor()
     await grace.reload() // shows the newest 50
@@ -315,7 +316,7 @@ describe('the example page [slow]', () => {
     await say(ada, 'From the tunnel')
     await message(ada, 'From the tunnel').waitFor()
     await say(grace, 'Meanwhile')
-    await message(grace, 'Meanwhile').getByRole('img', { name: 'stored' }).waitFor()
+    await message(grace, 'Meanwhile').getByRole('img', { name: STORED }).waitFor()
     await ada.reload()
     await message(ada, 'From the tunnel').getByRole('img', { name: 'Waiting' }).waitFor()
     expect(await message(ada, 'Meanwhile').count()).to.equal(0)

@@ -152,7 +152,7 @@ describe('the history viewer [slow]', () => {
   it('keeps the text of a message that is published but not stored', async () => {
     await open(0, { now: () => BigInt(Date.now() + 60_000) * 1_000_000n })
     await send('hello')
-    await says('Your message may not be in the history.')
+    await says('Your message was sent, but may not appear in the history.')
     expect(await page.locator('#send input').inputValue()).to.equal('hello')
   })
 
@@ -179,7 +179,7 @@ describe('the history viewer [slow]', () => {
     await shows(texts(15, 25))
     await node.stop()
     await button('Older').click()
-    await says('Cannot read messages right now.')
+    await says('Cannot load messages right now.')
     expect(await read()).to.deep.equal(texts(15, 25))
     await node.start()
     await shows(texts(5, 25))
@@ -189,7 +189,7 @@ describe('the history viewer [slow]', () => {
   it('offers a way on from a damaged link, and from one without a node', async () => {
     const { address } = await open(3)
     await visit(`node=${address}&after=${'A'.repeat(63)}`)
-    await says('This link is damaged.')
+    await says('This link is invalid.')
     await button('Newest').click()
     await shows(texts(0, 3))
     expect(page.url()).not.to.contain('after=')
@@ -206,7 +206,7 @@ describe('the history viewer [slow]', () => {
     await node.add(3, 4)
     await shows(texts(0, 4))
     await node.stop()
-    await says('Cannot read messages right now.')
+    await says('Cannot load messages right now.')
     await node.start()
     await node.add(4, 6)
     await shows(texts(0, 6))

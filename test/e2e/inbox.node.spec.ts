@@ -223,7 +223,7 @@ describe('the example inbox [slow]', () => {
     await ada.reload()
     await message(ada, 'Written offline').getByText('Waiting').waitFor()
     await message(ada, 'Written in anger').getByLabel('Delete').click()
-    await ada.getByText('It was never sent').waitFor()
+    await ada.getByText('Message deleted before it was sent').waitFor()
     await attach(ada, { ...PHOTO, name: 'late.webp' })
     await message(agent, 'Answered meanwhile').getByText('Stored').waitFor()
     await second.start()

@@ -81,7 +81,7 @@ describe('the shared text [slow]', () => {
       await edit()
       await node.close()
       await edit()
-      await allShow('Offline: changes are kept')
+      await allShow('Offline: changes will be sent later')
       await pages[outage % 3]?.reload()
       await edit()
       node = await startNode({ database })

@@ -79,7 +79,7 @@ describe('npm start [slow]', () => {
           return listen.call(this, { ...options, port }, ...rest)
         }`)
       expect(output).to.include('All 30 messages arrived')
-      expect(output.match(/(?<=Port )\d+(?= is taken)/g) ?? []).to.deep.equal(taken.map(String))
+      expect(output.match(/(?<=Port )\d+(?= is in use)/g) ?? []).to.deep.equal(taken.map(String))
       for (const port of taken) {
         const [, used] = new RegExp(`replace ${port} with (\\d+)`).exec(output) ?? []
         expect(output).to.include(`/tcp/${used}/ws`).and.include('stop the other program')

@@ -107,7 +107,7 @@ describe('a page without a bundler, over plain http from another computer', () =
   it('says at once that it cannot encrypt', async () => {
     expect(await call('encrypt')).to.deep.equal({
       code: 'ERR_UNSUPPORTED',
-      message: 'browsers encrypt only in pages from https or localhost'
+      message: 'encryption requires WebCrypto; serve the page over HTTPS or from localhost'
     })
   })
 })

@@ -26,7 +26,7 @@ describe('go-waku: the command waku-light', () => {
     expect(stdout).to.match(/ok +shards +3, 5 \(\d+ ms\)\n[^]*ok +received[^]*ok +stored/)
     expect(code).to.equal(0)
     const wrong = await command(['check', go.tcpAddress.replace('/p2p/', '/ws/p2p/')])
-    expect(wrong.stdout).to.include("libp2p's plain tcp port")
+    expect(wrong.stdout).to.include("libp2p's plain TCP port")
   })
 
   it('publishes, receives and reads on a static shard', async () => {

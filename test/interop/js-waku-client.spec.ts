@@ -42,7 +42,9 @@ describe("js-waku's libp2p 2", () => {
       () => createSync({ node: { streamHost }, archive: createMemoryArchive() })
     ]
     for (const call of calls) {
-      expect(String(await caught(call()))).to.match(/^UnsupportedError: .*libp2p 3\.0 or newer/)
+      expect(String(await caught(call()))).to.match(
+        /^UnsupportedError: .*libp2p is too old.* 3\.0 or newer/
+      )
     }
   })
 })

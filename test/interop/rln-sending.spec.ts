@@ -96,7 +96,7 @@ describe('sending with rate limit proofs', () => {
 
   it('says that the network wants a proof', async () => {
     expect((await lightPush.push(MESSAGE, { timeoutMs: 300_000 })).hint).to.include(
-      'wants a rate limit proof'
+      'requires a rate limit proof'
     )
   })
 

@@ -131,7 +131,7 @@ async function checkSwitch(): Promise<void> {
   equal(code, 0, output)
   match(output, /package\.json: dependencies\.@waku\/sdk: 0\.0\.36 -> file:/)
   match(output, /pinning@1\.0\.0 -> waku-light-sdk@/)
-  match(output, /To undo it/)
+  match(output, /To undo the switch/)
 
   ok(locked.length > 3)
   deepEqual(

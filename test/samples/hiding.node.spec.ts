@@ -243,7 +243,7 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
         const earlier = network.contacts()
         const { result } = await run(proxy.port, sample, 'read(node)')
         expect(network.contacts()).to.deep.equal(earlier)
-        expect(result).to.include('ECONNREFUSED: the proxy cannot be reached')
+        expect(result).to.include('the proxy cannot be reached (ECONNREFUSED)')
 
         // The guide warns of this.
         expect((await run(proxy.port, careless, 'read(node)')).result).to.equal('reads')
@@ -255,9 +255,9 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
         const webServer = await startDnsServer()
         resources.add(() => webServer.close())
         for (const [port, cause] of [
-          [(await startSocks(resources)).port, 'did not connect to the node'],
-          [(await startSocks(resources, '-u user -P secret')).port, 'needs another user name'],
-          [Number(new URL(webServer.url).port), 'does not speak SOCKS5']
+          [(await startSocks(resources)).port, 'could not connect to the node'],
+          [(await startSocks(resources, '-u user -P secret')).port, 'needs a valid username'],
+          [Number(new URL(webServer.url).port), 'does not support SOCKS5']
         ] as const) {
           expect((await run(port, sample, 'read(node)')).result).to.include(`the proxy ${cause}`)
         }

@@ -96,8 +96,8 @@ describe('a push to our node from a device whose clock is wrong', () => {
   }
 
   for (const [aheadMs, words] of [
-    [3_600_000, /is 3[56]\d\d s ahead of the node's clock.*clock of this device/],
-    [-3_600_000, /is 36\d\d s behind the node's clock.*clock of this device/]
+    [3_600_000, /is 3[56]\d\d s ahead of the node's clock.*this device's clock/],
+    [-3_600_000, /is 36\d\d s behind the node's clock.*this device's clock/]
   ] as const) {
     it(`is published with an error that says how far, if the clock is ${aheadMs} ms ahead`, async () => {
       const node = await connect(aheadMs)
@@ -118,7 +118,7 @@ describe('a push to our node from a device whose clock is wrong', () => {
         ...message,
         timestamp: new Date(Date.now() - 60_000)
       })
-      expect(error.message).to.contain('the timestamp that you pass')
+      expect(error.message).to.contain('the timestamp you passed')
     })
     expect((await lightPush.push(message)).error).to.equal(undefined)
   })
@@ -190,7 +190,7 @@ describe('the symptoms of a push that Troubleshooting quotes', () => {
   it('include a topic with six parts, which works with a pubsub topic', async () => {
     const lightPush = await connect(true)
     const foreign = { ...message, contentTopic: '/railgun/v2/0/1/fees/json' }
-    expectQuoted(await lightPush.push(foreign).catch(String), 'has a slash too many')
+    expectQuoted(await lightPush.push(foreign).catch(String), 'has too many segments')
     const { status } = await lightPush.push(foreign, { pubsubTopic: '/waku/2/rs/66/1' })
     expect(status).to.equal('published')
   })

@@ -198,7 +198,10 @@ describe('an outage in a browser, in a simulation', () => {
       forMs: FOREVER_MS
     })
     const { message } = await errorOf(await CALLS.page!(setting, await connect()))
-    expect(message).to.include('did not open').and.include('403').and.not.include('is down')
+    expect(message)
+      .to.include('cannot connect to ws:')
+      .and.include('403')
+      .and.not.include('is down')
   })
 
   it('keeps the codes and the failures', async () => {
@@ -211,7 +214,7 @@ describe('an outage in a browser, in a simulation', () => {
     for (const { peerId, error: cause } of error.failures) {
       expect(setting.addresses.join()).to.include(`/p2p/${peerId}`)
       expect(cause).to.include({ name: 'ConnectionError' })
-      expect(cause.message).to.match(/^ws:\S+ did not open$/)
+      expect(cause.message).to.match(/^cannot connect to ws:\S+$/)
     }
     expect((await errorOf(await CALLS.push!(setting, node))).code).to.equal('ERR_CONNECTION')
     setOnline(false)
