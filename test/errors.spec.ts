@@ -33,7 +33,7 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   [new NotStoredError(['a'], 'offline'), '1 message is not stored: offline', { ids: ['a'] }],
   [
     new FileExpiredError(),
-    'the file has expired, or is on another network: no store node has all of its parts',
+    'no store node has all parts of the file; it has expired, or was uploaded to another network',
     {}
   ],
   [new DecryptionError('wrong key'), 'wrong key', {}],
@@ -42,7 +42,7 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   [new InvalidArgumentError('a.b', 'is wrong'), 'a.b is wrong', { parameter: 'a.b' }],
   [
     new MessageTooLargeError(3, 2),
-    'message of 3 bytes exceeds the limit of 2 bytes',
+    'message of 3 bytes exceeds the limit of 2 bytes; split it, or upload it with waku-light/files',
     { sizeBytes: 3, limitBytes: 2 }
   ],
   [new InvalidMessageError('cut'), 'cut', {}],
@@ -53,7 +53,7 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   ],
   [
     new RemoteStatusError({ statusCode: 429, statusDesc: 'slow', requestId: 'N/A', peerId: 'p' }),
-    'service node answered 429: slow',
+    'the service node returned status 429: slow',
     { statusCode: 429, statusDesc: 'slow', requestId: 'N/A', peerId: 'p' }
   ],
   [
@@ -65,12 +65,12 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   [new AddressError('/ip4', 'is insecure'), '/ip4: is insecure', { address: '/ip4' }],
   [
     new ClusterMismatchError(1, 0, 'p'),
-    'service node is in cluster 0, not in cluster 1',
+    'the service node is in cluster 0, not in cluster 1; correct your cluster id, or use another node',
     { clusterId: 1, remoteClusterId: 0, peerId: 'p' }
   ],
   [
     new ShardMismatchError([0], [0, 1], 'p'),
-    'p has shards 0,1, but 0 are in use',
+    'service node p has shards [0,1], but the light node uses [0]',
     { shards: [0], remoteShards: [0, 1], peerId: 'p' }
   ],
   [new UnsupportedError('no'), 'no', {}],
@@ -80,7 +80,11 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
     'push did not finish within 5 ms',
     { operation: 'push', timeoutMs: 5 }
   ],
-  [new ClosedError(), 'the light node is closed', {}],
+  [
+    new ClosedError(),
+    'the light node is closed; close it only after your last call has finished',
+    {}
+  ],
   [
     new IncompleteHistoryError('pos', new Error('gone')),
     'history is incomplete: gone',
@@ -167,9 +171,9 @@ describe('WakuLightError', () => {
     expect(new IncompleteHistoryError('a', 'text').message).to.equal(
       'history is incomplete: unknown cause'
     )
-    expect(new ClusterMismatchError(1, undefined, 'p').message).to.contain('(not stated)')
+    expect(new ClusterMismatchError(1, undefined, 'p').message).to.contain('in an unknown cluster')
     const silent = { statusCode: 0, statusDesc: '', requestId: '', peerId: 'p' }
-    expect(new RemoteStatusError(silent).message).to.equal('service node answered 0')
+    expect(new RemoteStatusError(silent).message).to.equal('the service node returned status 0')
     const failures = [{ peerId: 'p', error: new Error('gone') }]
     expect(new NoUsablePeerError(failures)).to.include({ failures })
     expect(new NoUsablePeerError([...failures, ...failures]).message).to.equal(

@@ -82,7 +82,7 @@ const CURES: readonly (readonly [string, string, Mistakes])[] = [
   ],
   [
     'codec',
-    'call it to create the codec, as in json()',
+    'call the function, as in json()',
     {
       'codec: json': () => pushWith(json),
       'codec: text': () => page(criteria, { codec: text }),
@@ -93,7 +93,7 @@ const CURES: readonly (readonly [string, string, Mistakes])[] = [
   ],
   [
     'data',
-    'JSON turns the Date at "at" into a string, so send a number or accept the string (in zod, use z.coerce.date())',
+    'JSON turns the Date at "at" into a string, so send a number or make the schema accept a string (in zod, use z.coerce.date())',
     { 'z.date()': () => pushWith(json(z.object({ at: z.date() })), { at: new Date() }) }
   ],
   [

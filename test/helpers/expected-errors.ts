@@ -12,7 +12,7 @@ console.warn = (...values: readonly unknown[]): void => {
   const [text] = values
   if (
     typeof text !== 'string' ||
-    !/seconds, but a bigint counts|timestamp is more than 20 s off|read from a spare node/.test(
+    !/seconds, but a bigint is read as|timestamp differs from this device's clock|read from a node other than the first/.test(
       text
     )
   ) {

@@ -112,8 +112,8 @@ describe('LightPushClient.push with a codec', () => {
     const client = createClient(peers)
     for (const [fields, codec, words] of [
       [{ data: 'a' }, undefined, 'pass a codec'],
-      [{ payload }, text(), 'instead of payload'],
-      [{ data: 'a' }, text, 'codec has no method encode'],
+      [{ payload }, text(), 'message.payload must be omitted'],
+      [{ data: 'a' }, text, 'codec must be an object, not a function'],
       [{ data: 'a' }, { encode: () => payload }, 'must return { payload }']
     ] as const) {
       const error = await failureOf('ERR_INVALID_ARGUMENT', () =>

@@ -79,7 +79,7 @@ describe('the option proof', () => {
   it('is given up after two proofs that came too late', async () => {
     const entry = (await enqueue(taking(25_000))).at(-1)
     expect(entry?.state).to.equal('failed')
-    expect(entry?.detail).to.match(/too old .* proof/)
+    expect(entry?.detail).to.match(/waited so long .* proof .* too old/)
     expect([proofs, node.counts.pushes]).to.deep.equal([2, 0])
   })
 
@@ -178,7 +178,7 @@ describe('the option proof', () => {
 
   it('is named if the network wants it, and the clock if proofs are refused', async () => {
     node.checkProof = () => false
-    expect((await enqueue()).at(-1)?.detail).to.contain('wants a rate limit proof')
+    expect((await enqueue()).at(-1)?.detail).to.contain('requires a rate limit proof')
     expect(node.counts.pushes).to.equal(1)
     expect((await enqueue(taking(1))).at(-1)?.detail).to.contain('clock')
   })

@@ -57,7 +57,7 @@ for (const entry of ['waku-light/node', 'waku-light/node/mini']) {
       const { status, lastError } = node.state
       await node.close()
       expect(status).to.equal('incompatible')
-      expect(lastError?.message).to.include('is not a websocket address (/ws or /wss)')
+      expect(lastError?.message).to.include('not a WebSocket address (it has no /ws or /wss)')
     })
 
     for (const optimisticNegotiation of [true, false]) {

@@ -114,7 +114,7 @@ describe('a light node, at models of logos-delivery', () => {
   it('names the likely cause if a node keeps dropping it, and prefers another', async () => {
     const [dropping, other] = [await start(), await start()]
     const node = await startLightNode([dropping.address], { network, minRedialMs: 10 })
-    const named = until(node, ({ lastError }) => /one IP address/.test(String(lastError)))
+    const named = until(node, ({ lastError }) => /clients per IP address/.test(String(lastError)))
     for (let drops = 0; drops < 3; drops++) {
       await node.ready('store')
       if (drops === 2) {

@@ -1,9 +1,11 @@
 import { expect } from 'chai'
-import { StoreClient } from 'waku-light'
+import { LightPushClient, StoreClient } from 'waku-light'
 import { createLightNode, type LightNodeOptions } from 'waku-light/node'
 import { createLightNode as createMiniNode } from 'waku-light/node/mini'
 import { recordLogger, warningsOf } from '../helpers/warnings.ts'
 import { caught } from './helpers/caught.ts'
+import { closeLightNodes, startLightNode } from './helpers/light-node.ts'
+import { startBlackHole, stopRawServers } from './helpers/raw-server.ts'
 
 const ADDRESS = 'ws://127.0.0.1:1023'
 
@@ -60,5 +62,37 @@ describe('a first attempt at naming a service node', () => {
     await node.close()
     expect(lines).to.have.length(serviceNodes.length)
     expect(JSON.stringify(lines)).to.not.include('secret')
+  })
+})
+
+describe('a first push', () => {
+  const message = { contentTopic: '/a/1/b/c', payload: Uint8Array.of(1) }
+
+  afterEach(async () => {
+    await closeLightNodes()
+    await stopRawServers()
+  })
+
+  it('names a stopped node once, and says that it is not running', async () => {
+    const server = await startBlackHole()
+    await server.stop()
+    const host = `127.0.0.1:${server.port}`
+    const node = await startLightNode([`ws://${host}`])
+    const { error } = await new LightPushClient(node).push(message, { retry: false })
+    const text = String(error?.message)
+    expect(text).to.include(host).and.include('the node is not running')
+    expect(text.split('127.0.0.1'), text).to.have.length(2)
+    expect(text, 'nested parentheses').not.to.match(/\([^)]*\(/)
+  })
+
+  it('says when to close the light node if it is still pending at close()', async () => {
+    const server = await startBlackHole()
+    const node = await startLightNode([`ws://127.0.0.1:${server.port}`])
+    const outcome = caught(new LightPushClient(node).push(message))
+    await server.until(1)
+    await node.close()
+    const error = await outcome
+    expect(error).to.include({ code: 'ERR_CLOSED' })
+    expect(error.message).to.include('close it only after your last call')
   })
 })

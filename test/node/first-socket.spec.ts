@@ -121,7 +121,7 @@ for (const host of HOST_NAMES) {
         await caught(create({ socket, pingIntervalMs: -1 }))
       })
       expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include('the option socket was ignored').and.include(urlOf(address))
+      expect(warnings[0]).to.include('the `socket` option was ignored').and.include(urlOf(address))
       expect(socket.readyState).to.equal(Platform.OPEN)
     })
 

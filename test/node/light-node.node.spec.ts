@@ -452,7 +452,7 @@ describe('createLightNode', () => {
       'address skipped',
       {
         peerId: service.peerId,
-        reason: `/ip4/10.0.0.1/tcp/1/ws/p2p/${service.peerId}: is in a private network; set allowPrivateAddresses to allow it`
+        reason: `/ip4/10.0.0.1/tcp/1/ws/p2p/${service.peerId}: private network addresses are blocked by default; set allowPrivateAddresses to allow them`
       }
     ])
     expect((await askEcho(node)).bytes).to.deep.equal(BODY)

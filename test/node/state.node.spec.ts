@@ -1,5 +1,6 @@
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
+import type { NoUsablePeerError } from '../../src/errors.ts'
 import { type NodeState } from '../../src/node/light-node.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
@@ -321,8 +322,8 @@ describe('LightNode.ready', () => {
   it('rejects at its deadline with a reason for each node [RE-14]', async () => {
     const hole = await startBlackHole()
     const pushes = await startNode([PUSH])
-    const refusing = at(await closedPort())
-    const node = await startLightNode([pushes.address, refusing])
+    const port = await closedPort()
+    const node = await startLightNode([pushes.address, at(port)])
     const holes = await startLightNode([`/ip4/127.0.0.1/tcp/${hole.port}/ws`, pushes.address])
     const [error, other] = await Promise.all([
       caught(node.ready('store', { timeoutMs: 3_000 })),
@@ -330,7 +331,12 @@ describe('LightNode.ready', () => {
     ])
     expect(error).to.include({ code: 'ERR_NO_USABLE_PEER' })
     expect(error.message).to.include(`${pushes.peerId}: the node does not offer store`)
-    expect(error.message).to.match(new RegExp(`${ABSENT_PEER}: .* did not open`))
+    const reason = `cannot connect to ws://127.0.0.1:${port}/`
+    expect(error.message).to.include(reason)
+    const absent = (error as NoUsablePeerError).failures.find(
+      ({ peerId }) => peerId === ABSENT_PEER
+    )
+    expect(absent?.error.message).to.include(reason)
     expect(other.message).to.match(/ws: ready did not finish within 3000 ms/)
     expect(other.message).to.include(`${pushes.peerId}: the node does not offer store`)
   })

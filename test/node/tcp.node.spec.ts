@@ -119,8 +119,11 @@ describe('TCP', () => {
   it('says why a dial fails', async () => {
     const [{ plain, ws, peerId }, other] = [await startService(), await startService()]
     for (const [address, reason] of [
-      [withPort(plain, await closedPort()), /ECONNREFUSED: nothing listens on this port/],
-      [ws.replace('/ws/', '/'), /if this is a websocket port, add \/ws/],
+      [
+        withPort(plain, await closedPort()),
+        /the node is not running, or the port is wrong \(ECONNREFUSED\)/
+      ],
+      [ws.replace('/ws/', '/'), /if this is a WebSocket port, add \/ws/],
       [plain.replace(peerId, other.peerId), /does not match expected [^;]*$/]
     ] as const) {
       const node = await start({ serviceNodes: [address] })
@@ -132,7 +135,7 @@ describe('TCP', () => {
   it('refuses other transports', async () => {
     const node = await start({ serviceNodes: ['/ip4/127.0.0.1/udp/1/quic-v1'] })
     expect(node.state.status).to.equal('incompatible')
-    expect(node.state.lastError?.message).to.include('neither a websocket nor a TCP address')
+    expect(node.state.lastError?.message).to.include('not a WebSocket or TCP address')
   })
 
   it('is not used for a node that has a websocket, however slow that is', async () => {
@@ -220,7 +223,7 @@ describe('TCP', () => {
             ({ status, lastError }) => status === 'ready' || lastError !== undefined
           )
           expect(node.state.lastError?.message).to.include('ECONNREFUSED')
-          expect(() => node.addServiceNode(direct)).to.throw('is not a websocket address')
+          expect(() => node.addServiceNode(direct)).to.throw('not a WebSocket address')
           expect(await caught(node.dial(direct))).to.include({ code: 'ERR_ADDRESS' })
           node.addServiceNode(ws)
           await node.ready('store')

@@ -44,7 +44,7 @@ describe('a page in Chromium that cannot reach its nodes [slow]', () => {
 
   it('gets one sentence with the addresses, the likely causes and the command', async () => {
     expect(await push()).to.equal(
-      `cannot connect to ${serviceNodes.join(' or ')}, probably because the service node is down, the address is wrong or the certificate is not trusted; run "waku-light check" with the address to find out`
+      `cannot connect to ${serviceNodes.join(' or ')}, probably because the service node is down, the address is wrong or the certificate is not trusted; run "waku-light check" with the address to find the cause`
     )
   })
 
@@ -57,7 +57,7 @@ describe('a page in Chromium that cannot reach its nodes [slow]', () => {
       setting: 'denied',
       browserContextId: String(targetInfo.browserContextId)
     })
-    expect(await push()).to.include('denies this page the "loopback-network" permission')
+    expect(await push()).to.include(`this page lacks the browser's "loopback-network" permission`)
   })
 
   it('sees in a feed when it goes offline and comes back', async () => {

@@ -168,7 +168,9 @@ describe('closingWebSockets', () => {
     const service = await startScriptedNode({ clusterId: 2 })
     const proxy = await startProxy(service.port)
     const node = await startLightNode([`/ip4/127.0.0.1/tcp/${proxy.port}/ws/p2p/${service.peerId}`])
-    expect(await caught(askEcho(node))).to.include({ code: 'ERR_CLUSTER_MISMATCH' })
+    const error = await caught(askEcho(node))
+    expect(error).to.include({ code: 'ERR_CLUSTER_MISMATCH' })
+    expect(error.message).to.include('is in cluster 2, not in cluster 1; correct your cluster id')
     await proxy.until(0)
   })
 

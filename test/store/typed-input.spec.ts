@@ -17,9 +17,9 @@ describe('StoreClient, with input as people type it', () => {
     ['like seconds', { timeStart: 1_800_000_000n }],
     ['like milliseconds', { timeEnd: 1_800_000_000_000n }],
     ['like microseconds', { timeEnd: 1_800_000_000_000_000n }],
-    ['all apps', { contentTopics: [] }],
-    ['line end', { contentTopics: ['/app/1/secret/proto\r'] }],
-    ['white space', { contentTopics: ['/app/1/secret /proto'] }],
+    ['every app', { contentTopics: [] }],
+    ['line breaks', { contentTopics: ['/app/1/secret/proto\r'] }],
+    ['whitespace', { contentTopics: ['/app/1/secret /proto'] }],
     ['invisible', { contentTopics: ['/app/1/secret\u200b/proto'] }],
     ['NFC', { contentTopics: ['/app/1/secrete\u0301/proto'] }],
     ['undefined', { contentTopics: ['/app/1/undefined/proto'] }],
@@ -66,7 +66,9 @@ describe('StoreClient, with input as people type it', () => {
             await call({ strategy })
           })
           expect(warnings, name).to.have.length(count)
-          warnings.forEach((text) => expect(text).to.include('strategy').and.include('sources(2)'))
+          warnings.forEach((text) =>
+            expect(text).to.include('strategy').and.include('create one with sources()')
+          )
         }
       }
     }
@@ -83,11 +85,13 @@ describe('StoreClient, with input as people type it', () => {
 
   it('names the cure', () => {
     for (const topic of ['/app/1/a/b/proto', '/app/1/a/b/c/proto', `${CONTENT_TOPIC}/`]) {
-      expect(() => store.query({ contentTopics: [topic] })).to.throw('slash')
+      expect(() => store.query({ contentTopics: [topic] })).to.throw(
+        /too many segments.*encode a "\/" inside a name as %2F/
+      )
     }
     expect(() => fromHex('0xab')).to.throw('without 0x')
     expect(() => store.query({ startTime: 1n } as object)).to.throw('use timeStart')
-    expect(() => store.query([CONTENT_TOPIC] as object)).to.throw('use { contentTopics }')
+    expect(() => store.query([CONTENT_TOPIC] as object)).to.throw('use { contentTopics: [topic] }')
     expect(() => store.query({}, { paginationLimit: 5 } as object)).to.throw('pageLimit')
     expect(() => assertNetworkConfig({ clusterId: 1, numShardsInCluster: 8 } as never)).to.throw(
       /^shards/
@@ -98,18 +102,23 @@ describe('StoreClient, with input as people type it', () => {
     const [first] = await collect(store.queryPages({}))
     const { start } = await store.page({})
     for (const [call, criteria, options, cure] of [
-      ['page', {}, { cursor: 'x' }, 'use the option before'],
-      ['page', {}, { limit: 5 }, 'use the option size'],
-      ['page', { pageSize: 5 }, {}, 'use the option size'],
+      ['page', {}, { cursor: 'x' }, 'use the before option'],
+      ['page', {}, { limit: 5 }, 'use the size option'],
+      ['page', { pageSize: 5 }, {}, 'use the size option'],
       ['page', { size: 5 }, {}, 'after the criteria'],
       ['page', {}, { timeStart: 1n }, 'timeStart in the criteria'],
       ['page', {}, { sise: 5 }, 'one of size, before'],
-      ['page', {}, { before: first?.position }, 'is a position'],
-      ['count', {}, { size: 5 }, 'use the option limit'],
-      ['query', {}, { size: 5 }, 'use the option pageLimit'],
-      ['query', {}, { cursor: 'x' }, 'use the option position'],
-      ['query', {}, { position: start }, 'An anchor goes to store.page'],
-      ['follow', {}, { timeout: 5 }, 'use the option timeoutMs']
+      ['page', {}, { before: first?.position }, 'is a query position'],
+      ['count', {}, { size: 5 }, 'use the limit option'],
+      ['query', {}, { size: 5 }, 'use the pageLimit option'],
+      ['query', {}, { cursor: 'x' }, 'use the position option'],
+      [
+        'query',
+        {},
+        { position: start },
+        'for a cursor, use the `before` or `after` option of store.page()'
+      ],
+      ['follow', {}, { timeout: 5 }, 'use the timeoutMs option']
     ] as const) {
       const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
         Reflect.apply(store[call], store, [criteria, options])

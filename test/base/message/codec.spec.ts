@@ -33,7 +33,7 @@ describe('json', () => {
       async () => false,
       () => Promise.reject(new Error('no'))
     ]) {
-      expect(await read(isValid)).to.match(/all junk passes/)
+      expect(await read(isValid)).to.match(/every message will be accepted/)
     }
     expect(await read(() => true)).to.deep.equal([])
     expect(await read((value) => value, '{"success":false}')).to.deep.equal([])
@@ -46,7 +46,7 @@ describe('json', () => {
   })
 
   it('names data that JSON cannot hold', async () => {
-    expect(() => json().encode({ time: 1n })).to.throw('cannot be written as JSON')
+    expect(() => json().encode({ time: 1n })).to.throw('cannot be serialised as JSON')
     const warnings = await warningsOf(() => json().encode([new Map(), new Date(), null]))
     expect(warnings).to.have.length(1)
     expect(warnings[0]).to.contain('Map')
@@ -93,7 +93,7 @@ describe('json with a function', () => {
 
   it('lets the function remove a field that JSON cannot write', () => {
     expect(send({ a: 1, row: 2n }, (value) => delete value['row'])).to.equal('{"a":1}')
-    expect(() => send({ row: 2n }, () => true)).to.throw('cannot be written as JSON')
+    expect(() => send({ row: 2n }, () => true)).to.throw('cannot be serialised as JSON')
   })
 
   it('lets the function convert a value that JSON would lose', () => {
@@ -119,17 +119,17 @@ describe('json with a function', () => {
   })
 
   for (const [value, words] of [
-    [due, 'Date at a.0 into a string, so send a number, or accept the string'],
-    [new Date(NaN), 'Date at a.0 into null'],
-    [NaN, 'NaN at a.0 into null, so send a finite number'],
-    [-Infinity, '-Infinity at a.0 into null'],
-    [undefined, 'undefined at a.0 into null'],
-    [() => {}, 'function at a.0 into null'],
-    [new Map([[1, 2]]), 'Map at a.0 into a plain object, so send an array or a string'],
-    [new Set([1]), 'Set at a.0 into a plain object'],
-    [Uint8Array.of(1), 'Uint8Array at a.0 into a plain object'],
-    [new Point(), 'Point at a.0 into a plain object'],
-    [{ toJSON: () => 1 }, 'Object with toJSON() at a.0 into a number']
+    [due, 'the Date at "a.0" into a string, so send a number or make the schema accept a string'],
+    [new Date(NaN), 'the Date at "a.0" into null'],
+    [NaN, 'NaN at "a.0" into null, so send a finite number'],
+    [-Infinity, '-Infinity at "a.0" into null'],
+    [undefined, 'undefined at "a.0" into null'],
+    [() => {}, 'function at "a.0" into null'],
+    [new Map([[1, 2]]), 'the Map at "a.0" into a plain object, so send an array or a string'],
+    [new Set([1]), 'the Set at "a.0" into a plain object'],
+    [Uint8Array.of(1), 'the Uint8Array at "a.0" into a plain object'],
+    [new Point(), 'the Point at "a.0" into a plain object'],
+    [{ toJSON: () => 1 }, 'the Object with toJSON() at "a.0" into a number']
   ] as const) {
     it(`refuses what only the sender would accept: JSON turns ${words}`, async () => {
       const message = await refusalOf({ a: [value] }, ({ a }) =>
@@ -142,14 +142,14 @@ describe('json with a function', () => {
   it('names a field that JSON leaves out, and each kind of change once', async () => {
     const message = await refusalOf({ a: [due, due], b: undefined }, (value) => 'b' in value)
     expect(message.match(/JSON turns.*?,/g)).to.deep.equal([
-      'JSON turns Date at a.0 into a string,',
-      'JSON turns undefined at b into a missing field,'
+      'JSON turns the Date at "a.0" into a string,',
+      'JSON turns undefined at "b" into a missing field,'
     ])
   })
 
   it('names JSON if the function throws only because of it', async () => {
     expect(await refusalOf({ due }, (value) => (value['due'] as Date).getTime() === 0)).to.contain(
-      'JSON turns Date at due'
+      'JSON turns the Date at "due"'
     )
   })
 
@@ -166,7 +166,7 @@ describe('json with a function', () => {
     const warnings = await warningsOf(() =>
       send([new Set()], () => Promise.reject(new Error('no')))
     )
-    expect(warnings.join()).to.contain('all junk passes').and.contain('type Set')
+    expect(warnings.join()).to.contain('every message will be accepted').and.contain('type Set')
   })
 })
 

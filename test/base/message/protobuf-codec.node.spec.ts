@@ -76,7 +76,7 @@ describe('protobuf', () => {
   })
 
   it('refuses what is not a message type', async () => {
-    expect(() => protobuf(undefined as never)).to.throw('type has no method encode')
+    expect(() => protobuf(undefined as never)).to.throw('type has no encode() method')
     expect((await refusalOf(protobuf(json() as never))).message).to.include(
       'must return a Uint8Array'
     )

@@ -30,7 +30,7 @@ describe('json with a schema', () => {
         () => codec.decode(messageAt(1n, '{"n":1}'))
       ]) {
         expect((await failureOf('ERR_INVALID_ARGUMENT', run)).message).to.contain(
-          'not valid at n: '
+          'not valid at "n": '
         )
       }
     })
@@ -65,7 +65,7 @@ describe('json with a schema, for values that JSON changes', () => {
     it(`says that JSON made a string of a Date, and what to use: ${name}`, async () => {
       expect(await refusalOf(schema, { other: new Set(), list: [{ due }] }))
         .to.match(
-          /^data is not valid at list.0.due: .+; JSON turns Date at list.0.due into a string/
+          /^data is not valid at "list.0.due": .+; JSON turns the Date at "list.0.due" into a string/
         )
         .and.contain('z.coerce.date()')
         .and.not.contain('Set')
@@ -73,19 +73,19 @@ describe('json with a schema, for values that JSON changes', () => {
   }
 
   for (const [schema, data, words] of [
-    [z.date(), due, 'Date into a string'],
-    [z.object({ a: z.date(), b: z.string() }), { a: due }, 'Date at a into'],
-    [z.union([z.object({ a: z.date() }), z.null()]), { a: due }, 'Date at a into'],
-    [z.object({ n: z.number() }), { n: NaN }, 'NaN at n into null'],
-    [v.array(v.number()), [Infinity], 'Infinity at 0 into null'],
-    [z.array(z.string().optional()), [undefined], 'undefined at 0 into null'],
-    [z.map(z.string(), z.string()), new Map(), 'Map into a plain object'],
-    [z.instanceof(Uint8Array), Buffer.of(1), 'Buffer with toJSON() into a plain object'],
-    [z.object({ a: z.number() }), { a: 1, toJSON: () => ({}) }, 'Object with toJSON() into'],
+    [z.date(), due, 'the Date into a string'],
+    [z.object({ a: z.date(), b: z.string() }), { a: due }, 'the Date at "a" into'],
+    [z.union([z.object({ a: z.date() }), z.null()]), { a: due }, 'the Date at "a" into'],
+    [z.object({ n: z.number() }), { n: NaN }, 'NaN at "n" into null'],
+    [v.array(v.number()), [Infinity], 'Infinity at "0" into null'],
+    [z.array(z.string().optional()), [undefined], 'undefined at "0" into null'],
+    [z.map(z.string(), z.string()), new Map(), 'the Map into a plain object'],
+    [z.instanceof(Uint8Array), Buffer.of(1), 'the Buffer with toJSON() into a plain object'],
+    [z.object({ a: z.number() }), { a: 1, toJSON: () => ({}) }, 'the Object with toJSON() into'],
     [
       z.object({ a: z.any() }).refine(({ a }) => a instanceof Date, { path: ['b'] }),
       { a: due },
-      'Date at a into'
+      'the Date at "a" into'
     ]
   ] as const) {
     it(`says that JSON turns ${words}`, async () => {

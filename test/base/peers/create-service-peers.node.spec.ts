@@ -323,8 +323,8 @@ describe('createServicePeers', () => {
       const servicePeers = await createServicePeers(await startLibp2p(), { serviceNodes })
       const error = await caught(servicePeers.network(new AbortController().signal))
       expect(error).to.include({ code: 'ERR_NO_USABLE_PEER' })
-      expect(error.message).to.include(`${tcp}: is not a websocket address`)
-      expect(error.message).to.include(`${local}: is in a private network`)
+      expect(error.message).to.include(`${tcp}: not a WebSocket address`)
+      expect(error.message).to.include(`${local}: private network addresses are blocked`)
       expect(error.message.includes('dial failed')).to.equal(serviceNodes.includes(dead))
     }
   })

@@ -59,7 +59,7 @@ describe('the options of service peers', () => {
 
   it('warn if a comment hides the rest of a list that has only one line', async () => {
     const warnings = await warningsOf(() => settingsOf({ serviceNodes: [`${A} # first, ${B}`] }))
-    expect(String(warnings)).to.include('hides the addresses after it')
+    expect(String(warnings)).to.include('the rest of that line was ignored')
   })
 
   it('take URLs and paths', () => {
@@ -152,7 +152,7 @@ describe('the options of service peers', () => {
         const { multiaddr, peerId } = parse(url)
         expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([new URL(url).href, undefined])
       })
-      expect(String(warnings), url).to.include('key is not checked').and.not.include('secret')
+      expect(String(warnings), url).to.include('identity is not verified').and.not.include('secret')
     }
     for (const url of [B, `${B}/p2p`, `${B}/libp2p/`, `${B}/p2p/${ID}/`, `${B}/p2p/${ID}/p2p/`]) {
       expect(await warningsOf(() => parse(url)), url).to.deep.equal([])
@@ -169,7 +169,7 @@ describe('the options of service peers', () => {
 
   it('name the cause of a slip', () => {
     for (const address of [A.slice(0, -1), A.replace(ID, '16Uiu2HA…'), A.replace(ID, '16Uiu2HA')]) {
-      expect(() => parse(address)).to.throw('cut off')
+      expect(() => parse(address)).to.throw('peer id is truncated')
     }
     expect(() => parse('enrtree://KEY@a.example')).to.throw('dnsList')
     expect(() => settingsOf({ network: 'STATUS_PROD' })).to.throw('waku-light/networks')

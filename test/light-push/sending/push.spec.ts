@@ -600,6 +600,7 @@ describe('LightPushClient.push, arguments', () => {
       big.push({ ...message, payload: new Uint8Array(153_563) })
     )
     expect(error).to.include({ sizeBytes: limit + 1, limitBytes: limit })
+    expect(error.message).to.include('upload it with waku-light/files')
     await failureOf('ERR_MESSAGE_TOO_LARGE', () => client(peers).push({ ...message, payload }))
     expect(peers.networkCalls).to.equal(1)
   })

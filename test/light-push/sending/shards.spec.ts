@@ -126,7 +126,7 @@ describe('LightPushClient.push at nodes with different shards', () => {
     const { error } = await push(
       new FakePeers([node('one', [0], 421), { ...node('dead', undefined, 200), dial }])
     )
-    expect(error.message).to.match(/does not serve.*another node has failed: down/)
+    expect(error.message).to.match(/does not serve.*another node failed: down/)
   })
 
   for (const statusCode of [421, 505]) {
@@ -134,13 +134,13 @@ describe('LightPushClient.push at nodes with different shards', () => {
       const { error } = await push(new FakePeers([node('one', [0, 1], statusCode)]))
       expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode })
       expect(error.message)
-        .to.contain(`${PUBSUB_TOPIC}, only shards 0, 1`)
+        .to.contain(`${PUBSUB_TOPIC} (it reports only shards 0, 1`)
         .and.contain('set network')
     })
   }
 
   it('does not blame the shards for another refusal', async () => {
     const { error } = await push(new FakePeers([node('one', [0, 1], 403)]))
-    expect(error.message).to.equal('service node answered 403')
+    expect(error.message).to.equal('the service node returned status 403')
   })
 })

@@ -121,7 +121,7 @@ describe('StoreClient with a codec', () => {
     for (const [thrown, code, message] of [
       [Object.assign(new Error('mine'), { code: 'MINE' }), 'MINE', 'mine'],
       ['x'.repeat(999), 'ERR_INVALID_MESSAGE', 'x'.repeat(300)],
-      [undefined, 'ERR_INVALID_MESSAGE', 'the codec has refused the message']
+      [undefined, 'ERR_INVALID_MESSAGE', 'the codec rejected the message']
     ]) {
       const errors: unknown[] = [{ isForOthers: true }, thrown, new Error('later')]
       const refusing: Codec<number> = {

@@ -399,7 +399,7 @@ describe('StoreClient, if a node fails during a walk', () => {
     const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
       collect(client.query(CRITERIA, { peerId: 'nobody' }))
     )
-    expect(error.message).to.contain('not among the service nodes')
+    expect(error.message).to.contain('not one of the service nodes')
   })
 
   it('switches to the protocol version of the next node', async () => {

@@ -65,8 +65,8 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
     for (const pubsubTopic of [PUBSUB_TOPIC, '/waku/2/default-waku/proto', '/waku/2/rs/9/3']) {
       for (const strategy of [undefined, sources('all'), parallel(2)]) {
         expect(await lastPage(peers, { ...CRITERIA, pubsubTopic }, { strategy }).catch(String))
-          .to.contain(`${pubsubTopic}, only shards 0, 1 of cluster 1`)
-          .and.contain('only shards 3')
+          .to.contain(`${pubsubTopic} (it reports only shards 0, 1 of cluster 1`)
+          .and.contain('only shard 3')
       }
     }
   })
@@ -84,7 +84,7 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
         completeness: 'unverifiable'
       })
     })
-    expect(warnings.join()).to.contain('no node says that it serves /waku/2/rs/1/3')
+    expect(warnings.join()).to.contain('no node reports serving /waku/2/rs/1/3')
   })
 
   it('reads the other shards at their nodes if none serves the third', async () => {
@@ -212,7 +212,7 @@ describe('StoreClient, next to a silent node of unknown shards', () => {
       expect([messages.length, completeness]).to.deep.equal([1, 'unverifiable'])
       expect(await store.count({}, { timeoutMs: 300 })).to.equal(1)
     })
-    expect(warnings.join()).to.contain('history may lack some shards')
+    expect(warnings.join()).to.contain('messages from some shards may be missing')
   })
 })
 

@@ -263,7 +263,7 @@ describe('StoreClient, validation of responses', () => {
       const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
         collect(new StoreClient(peers).queryPages(CRITERIA))
       )
-      expect(error.message).to.contain('the cursor repeats')
+      expect(error.message).to.contain('the same cursor twice')
       expect(peers.requests.length).to.be.at.most(8 * length)
     })
   }

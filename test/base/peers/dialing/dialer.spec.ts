@@ -130,7 +130,9 @@ describe('dialFirst', () => {
     const dials = dialer(fail(new Error('no')), async () => stranger.connection)
     const named = [ONE, TWO].map((address) => multiaddr(`${address.toString()}/p2p/${PEER_ID}`))
     const error = await caught(dialFirst(dials.libp2p, named, 1000, open))
-    expect(error.message).to.match(/somebody answers at \/dns4\/two.example/)
+    expect(error.message).to.match(
+      /the node at \/dns4\/two.example\S* has a different peer id, somebody/
+    )
     expect(stranger.aborted()).to.equal(1)
     // without the peer id, because libp2p would otherwise join the dial of the first address
     expect(dials.dialed).to.deep.equal([named[0]?.toString(), TWO.toString()])
@@ -156,11 +158,11 @@ describe('dialFirst', () => {
   it('rejects with an Error even if the dial rejects with another value', async () => {
     const cases: [unknown, string][] = [
       [new Error('no route'), 'no route'],
-      [new Event('error'), 'no reason given; the node may be down or full'],
-      [undefined, 'no reason given; the node may be down or full'],
+      [new Event('error'), 'no reason given; the node may be down or at its connection limit'],
+      [undefined, 'no reason given; the node may be down or at its connection limit'],
       [
         new AggregateError([new Error('one'), new Event('error')]),
-        'one; no reason given; the node may be down or full'
+        'one; no reason given; the node may be down or at its connection limit'
       ]
     ]
     for (const [reason, text] of cases) {

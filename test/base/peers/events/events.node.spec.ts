@@ -133,7 +133,7 @@ describe('the events of a light node', () => {
         )
     ],
     'full of clients': [
-      /fails.*"dial".*the node is full/,
+      /fails.*"dial".*the node has not reached its connection limit/,
       async () => {
         const address = await startService({ maxConnections: 1 })
         await (await connect([address])).push()
@@ -171,7 +171,9 @@ describe('the events of a light node', () => {
           ])
           // The transport of an app's libp2p does not say why a socket has failed.
           const expected =
-            host === 'own' && fault === 'full of clients' ? /fails.*"dial".*down or full/ : cause
+            host === 'own' && fault === 'full of clients'
+              ? /fails.*"dial".*down or at its connection limit/
+              : cause
           const explains = (line: string) =>
             line.startsWith('warn') && line.includes(broken) && expected.test(line)
           await waitFor('the warning', () => notes().some(explains))

@@ -135,7 +135,10 @@ describe('a busy node [slow]', () => {
       await chat.flush()
       await sleep(3_000) // The outbox finishes after the list shows the message.
       expect(chat.messages.map(({ status, reason }) => [status, reason])).to.deep.equal([
-        ['stored', 'the node has no relay peers, so readers at other nodes may not get the message']
+        [
+          'stored',
+          'the node has no relay peers, so clients of other nodes may not receive the message'
+        ]
       ])
       expect(proofs).to.equal(hasProver ? 2 : 0)
     })

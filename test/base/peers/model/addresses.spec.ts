@@ -72,7 +72,7 @@ describe('parseServiceAddress [RE-11]', () => {
       ['http://node.example:8100', 'wss://node.example:8100', SECURE],
       ['localhost:8100', 'ws://localhost:8100', SECURE]
     ] as const) {
-      expect(refusal(given, policy).message).to.include(`; use '${meant}'`)
+      expect(refusal(given, policy).message).to.include(`; try '${meant}'`)
       expect(taken(meant, policy)).to.equal(true)
     }
     for (const given of [
@@ -85,7 +85,7 @@ describe('parseServiceAddress [RE-11]', () => {
       8100
     ]) {
       expect(refusal(given).message)
-        .to.include('; use a URL such as ws://')
+        .to.include('; try a URL such as ws://')
         .and.not.match(/secret/)
     }
   })
@@ -101,20 +101,20 @@ describe('parseServiceAddress [RE-11]', () => {
         }
       }).message
     ).to.include('non-empty string')
-    expect(refusal('nonsense').message).to.include('is not a WebSocket URL')
-    expect(refusal('/nonsense/1').message).to.include('is not a multiaddr')
-    expect(refusal('/ip4/999.1.1.1/tcp/1/ws').message).to.include('is not a multiaddr')
-    expect(refusal('/dns4/a.example/tcp/99999/ws').message).to.include('is not a multiaddr')
+    expect(refusal('nonsense').message).to.include('not a WebSocket URL')
+    expect(refusal('/nonsense/1').message).to.include('not a valid multiaddr')
+    expect(refusal('/ip4/999.1.1.1/tcp/1/ws').message).to.include('not a valid multiaddr')
+    expect(refusal('/dns4/a.example/tcp/99999/ws').message).to.include('not a valid multiaddr')
     expect(refusal('/dns4/a.example/tcp/443/wss/p2p/nonsense').message).to.include(
-      'is not a multiaddr'
+      'not a valid multiaddr'
     )
-    expect(refusal('https://a.example/').message).to.include('is a URL')
+    expect(refusal('https://a.example/').message).to.include('not a WebSocket URL')
   })
 
   it('rejects transports that browsers do not support', () => {
-    expect(refusal('/ip4/1.2.3.4/tcp/60000').message).to.include('not a websocket address')
+    expect(refusal('/ip4/1.2.3.4/tcp/60000').message).to.include('not a WebSocket address')
     expect(refusal('/ip4/1.2.3.4/udp/1/quic-v1/webtransport').message).to.include(
-      'not a websocket address'
+      'not a WebSocket address'
     )
   })
 
@@ -136,7 +136,7 @@ describe('parseServiceAddress [RE-11]', () => {
       '/ip4/1.2.3.4/ipcidr/16/tcp/1/ws',
       `/dns4/a.example/tcp/443/wss/p2p/${PEER_ID}/p2p/${PEER_ID}`
     ]) {
-      expect(refusal(address).message, address).to.include('is not of the form')
+      expect(refusal(address).message, address).to.include('expected the form')
     }
   })
 
@@ -151,15 +151,15 @@ describe('parseServiceAddress [RE-11]', () => {
       '1.2.3.4.5'
     ]) {
       expect(refusal(`/dns4/${host}/tcp/443/wss`).message, host).to.include(
-        'neither a name nor an IP'
+        'not a valid name or IP address'
       )
     }
   })
 
   it('rejects ws addresses on an https page, except loopback', () => {
-    expect(refusal('/dns4/a.example/tcp/80/ws', SECURE).message).to.include('an https page')
-    expect(refusal('/dns4/127.a.example/tcp/80/ws', SECURE).message).to.include('an https page')
-    expect(refusal('/dns4/localhost.example/tcp/80/ws', SECURE).message).to.include('an https page')
+    expect(refusal('/dns4/a.example/tcp/80/ws', SECURE).message).to.include('an HTTPS page')
+    expect(refusal('/dns4/127.a.example/tcp/80/ws', SECURE).message).to.include('an HTTPS page')
+    expect(refusal('/dns4/localhost.example/tcp/80/ws', SECURE).message).to.include('an HTTPS page')
     expect(taken('/dns4/a.example/tcp/443/wss', SECURE)).to.equal(true)
     expect(taken('/dns4/a.example/tcp/443/tls/ws', SECURE)).to.equal(true)
     expect(taken('/ip4/127.0.0.1/tcp/80/ws', SECURE)).to.equal(true)

@@ -184,7 +184,7 @@ describe('exchange', () => {
       const memory = connectInMemory(send(...bytes))
       const error = await caught(ask(memory.connection))
       expect(error, String(bytes)).to.include({ code: 'ERR_CONNECTION' })
-      expect(error.message).to.include('before a whole frame')
+      expect(error.message).to.include('before a complete frame')
       await memory.drained()
     }
   })
