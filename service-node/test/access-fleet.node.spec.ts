@@ -70,10 +70,12 @@ describe('the peers of a restricted node', () => {
     const named = await start({ budget: { messages: 1 }, logger: hub.logger })
     const peers = [named.multiaddrs[0]!]
     const node = await start({ peers, metadataTimeoutMs: 2000, logger: spoke.logger })
-    const warning = /^warn .*does not relay.*--peer/
+    const warning = /^warn .*is not relaying messages.*--peer/
     await waitFor('the warning', () => spoke.lines.some((line) => warning.test(line)))
     expect(spoke.lines.find((line) => warning.test(line))).to.include(node.peerId)
-    expect(hub.lines.join()).to.match(/refused relay.*restricted.*--peer/)
+    expect(hub.lines.join()).to.match(
+      /rejected a peer's relay request.*access restrictions.*--peer/
+    )
   })
 
   it('exclude a light node from sync, whichever side would start', async () => {

@@ -100,7 +100,7 @@ describe('a restricted node', () => {
     }
     const errors = () => lines.filter((line) => line.startsWith('error'))
     expect(errors()).to.deep.equal([
-      'error authorize failed, so the request was refused: secret reason'
+      'error the `authorize` function failed, so the request was rejected: secret reason'
     ])
     clock.now += 60n * SECOND
     answer = fail

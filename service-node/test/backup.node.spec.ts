@@ -106,7 +106,7 @@ describe('the SQLite file of a node', () => {
       expect(run).to.include({ code: 0, stderr: '' })
       expect(readdirSync(join(copy, '..'))).to.deep.equal(['backup.sqlite'])
       const restored = await resources.node({ database: copy })
-      expect(run.stdout).to.equal(`${copy} has ${restored.messageCount()} messages\n`)
+      expect(run.stdout).to.equal(`backed up ${restored.messageCount()} messages to ${copy}\n`)
       const { hashes } = await query(client, restored.multiaddrs[0], {
         messageHashes: before.map((hash) => Uint8Array.from(Buffer.from(hash, 'hex'))),
         paginationLimit: 100n
@@ -120,7 +120,7 @@ describe('the SQLite file of a node', () => {
       await archive.close()
       for (const source of sources) {
         const names = readdirSync(join(source, '..'))
-        expect(await backUp(copy, source)).to.equal(`${copy} has 7 messages`)
+        expect(await backUp(copy, source)).to.equal(`backed up 7 messages to ${copy}`)
         expect(readdirSync(join(source, '..'))).to.deep.equal(names)
         expect(readdirSync(join(copy, '..'))).to.deep.equal(['backup.sqlite'])
         expect(process.platform === 'win32' ? 0 : statSync(copy).mode & 0o077).to.equal(0)
@@ -160,7 +160,9 @@ describe('the SQLite file of a node', () => {
       ]) {
         expect(await failureOf(backUp(at(name))), name).to.include({ parameter: '--to' })
       }
-      expect((await failureOf(backUp(file, copy))).message).to.include('database of a node')
+      expect((await failureOf(backUp(file, copy))).message).to.include(
+        "looks like a node's database"
+      )
       expect(readdirSync(directory)).to.deep.equal(names)
       expect(readFileSync(file).equals(bytes)).to.equal(true)
     })
@@ -207,7 +209,7 @@ describe('the SQLite file of a node', () => {
       expect(run.stderr)
         .to.match(/^[^\n]*pg_dump\n$/)
         .and.not.include('hunter2')
-      expect((await failureOf(runBackup(['--database', file]))).message).to.include('needs --to')
+      expect((await failureOf(runBackup(['--database', file]))).message).to.include('requires --to')
       expect((await failureOf(runBackup(['--too', copy]))).message).to.include("'--too'")
     })
 
@@ -218,7 +220,7 @@ describe('the SQLite file of a node', () => {
       await fill(500)
       const restored = crash(['', '-wal', '-shm'])
       copyFileSync(copy, restored)
-      expect(await backUp(copy, restored)).to.include('has 200 messages')
+      expect(await backUp(copy, restored)).to.include('backed up 200 messages')
       const archive = await open(restored)
       expect(archive.count).to.equal(200)
       expect(await readTimestamps(archive)).to.have.length(200)

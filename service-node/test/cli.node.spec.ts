@@ -19,15 +19,18 @@ describe('parseCommand', () => {
     ['--bogus', "Unknown option '--bogus'"],
     ['stray', "Unexpected argument 'stray'"],
     ['--database', "Option '--database <value>' argument missing"],
-    ['--cluster-id 70000', "--cluster-id must be an integer from 0 to 65535, not '70000'"],
-    ['--shard x', "--shard must be an integer from 0 to 1023, not 'x'"],
-    ['--peer example.org', "--peer must be a multiaddr, not 'example.org'"],
+    ['--cluster-id 70000', "--cluster-id must be at most 65535, not '70000'"],
+    ['--shard x', "--shard must be a whole number up to 1023, not 'x'"],
+    [
+      '--peer example.org',
+      "--peer contains an invalid address: 'example.org'. Expected a multiaddr"
+    ],
     [
       '--store-rate-limit 5',
-      "--store-rate-limit must be a number of requests and a period, for example 5/1s, not '5'"
+      "--store-rate-limit must be a number of requests per period, such as 5/1s, not '5'"
     ],
     ['--tls-cert file', '--tls-cert and --tls-key must be used together'],
-    ['--admin-host ::1', '--admin-host needs --admin-port'],
+    ['--admin-host ::1', '--admin-host requires --admin-port'],
     ['--log-level loud', '--log-level must be one of silent, error, warn, info, debug']
   ]
   for (const [args, text] of wrong) {
@@ -127,7 +130,8 @@ describe('waku-light-service-node', () => {
       },
       {
         stdout: '',
-        stderr: 'waku-light-service-node: --shard must be integers from 0 to 7\n',
+        stderr:
+          'waku-light-service-node: --shard must be in the range 0 to 7, because the shard count is 8\n',
         code: 2
       }
     ])
@@ -137,7 +141,7 @@ describe('waku-light-service-node', () => {
     const file = join(resources.directory(), 'missing', 'archive.db')
     const { stdout, stderr, code } = await runCli(['--database', file, '--log-level', 'silent'])
     expect([stdout, code]).to.deep.equal(['', 1])
-    expect(stderr).to.match(/^waku-light-service-node: .* cannot be opened: .*\n$/)
+    expect(stderr).to.match(/^waku-light-service-node: cannot open .*archive\.db: .*\n$/)
   })
 
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {

@@ -117,18 +117,18 @@ describe('the command copy', () => {
     newer.close()
     const before = filesBeside(from)
     for (const [source, target, reason] of [
-      [beside('missing'), beside('new'), 'cannot read the source: there is no such file'],
+      [beside('missing'), beside('new'), 'cannot read the source: no such file'],
       [beside('text'), beside('new'), 'not an SQLite database'],
-      [beside('foreign'), beside('new'), 'not the database of a service node'],
+      [beside('foreign'), beside('new'), 'not a service node database'],
       [beside('newer'), beside('new'), 'Install a newer release'],
       [from, from, '--to is the same database'],
       [from, beside('link'), '--to is the same database'],
       [from, `${from}-wal`, 'must not end in'],
       [from, beside('text'), 'Choose another name'],
       [from, beside('foreign'), 'Choose another name'],
-      [from, beside('missing/new'), 'a directory that exists'],
-      [from, dirname(from), 'must be the path of a file'],
-      [from, ':memory:', 'must be the path of a file'],
+      [from, beside('missing/new'), 'an existing directory'],
+      [from, dirname(from), 'must be a file path'],
+      [from, ':memory:', 'must be a file path'],
       [from, 'mysql://me:secret@host/name', '--to must be a URL'],
       [from, '', '--to is empty']
     ] as const) {
@@ -148,7 +148,7 @@ describe('the command copy', () => {
   it('stops if a node starts on a file that it reads without locks', async () => {
     const from = await fill(newFile(), makeRows(2))
     const copying = copyMessages(from, newFile(), () => writeFileSync(`${from}-wal`, ''))
-    expect((await failureOf(copying)).message).to.include('a node has started on it')
+    expect((await failureOf(copying)).message).to.include('a node opened the database while')
   })
 
   it('reads the log that a crashed node of an earlier release has left [slow]', async () => {
@@ -217,7 +217,7 @@ describe('the command copy', () => {
       const args = ['copy', '--database', from, '--to', to]
       const failed = await runCli(args)
       expect(failed).to.include({ code: 1, stdout: '' })
-      expect(failed.stderr).to.match(/^0 of 2500 messages done$[^]*the disk of the target is full/m)
+      expect(failed.stderr).to.match(/^0 of 2500 messages processed$[^]*the target's disk is full/m)
       await run(to, 'DROP TRIGGER fail ON messages')
       expect(await runCli(args)).to.include({ code: 0, stdout: `${copied(500, 2000)}\n` })
     })
@@ -236,7 +236,7 @@ describe('the command copy', () => {
 
     it('creates nothing for a source without tables, and prints no password', async () => {
       const [empty, file] = [await createDatabase(postgres), newFile()]
-      expect((await failureOf(copy(empty, file))).message).to.include('not the database of a')
+      expect((await failureOf(copy(empty, file))).message).to.include('not a service node database')
       expect(await run(empty, "SELECT FROM pg_tables WHERE schemaname = 'public'")).to.be.empty
       expect(existsSync(file)).to.equal(false)
       await fill(file, makeRows(1))

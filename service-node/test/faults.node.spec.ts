@@ -187,7 +187,7 @@ describe('a fault that the operator must act on', () => {
     expect(await health()).to.include({ status: 'ready', messages: 1 })
     now += 60_000_000_000n
     mock.timers.tick(1000)
-    expect(lines.at(-1)).to.include('works again')
+    expect(lines.at(-1)).to.include('can store messages again')
     expect((await query(await resources.client(), node.multiaddrs[0])).hashes).to.have.length(1)
   })
 
@@ -208,7 +208,7 @@ describe('a fault that the operator must act on', () => {
     await send()
     await node.close()
     const { health } = await start({ database: `file:${file}?mode=ro` })
-    expect((await health()).reason).to.match(/readonly.*Let the node write/)
+    expect((await health()).reason).to.match(/readonly.*Give the node write access/)
   })
 
   it('is named when a node cannot start on a full disk [slow]', function () {
@@ -220,7 +220,7 @@ describe('a fault that the operator must act on', () => {
       cat /dev/zero > filler 2>/dev/null; exec "$2" "$3" --database a.db`
     const args = ['-rm', 'sh', '-c', script, 'sh', resources.directory(), process.execPath, CLI]
     const { stderr } = spawnSync('unshare', args, { encoding: 'utf8', timeout: 60_000 })
-    expect(stderr).to.match(/a\.db cannot be opened: .*The disk is full/)
+    expect(stderr).to.match(/cannot open .*a\.db: .*The disk is full/)
   })
 
   it('can be foreseen in the metrics of memory and disk', async () => {
@@ -315,7 +315,7 @@ describe('a fault that the operator must act on', () => {
         (await query(client, tcp)).statusDesc
       ]
       for (const answer of answers) {
-        expect(answer).to.match(/^(archive error: )?the node's database does not work$/)
+        expect(answer).to.match(/^(archive error: )?the node's database is unavailable$/)
       }
       expect(faults().join()).to.include(postgres.directory)
       expect(await send({ ephemeral: true })).to.include({ statusCode: 200 })

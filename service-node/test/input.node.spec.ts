@@ -37,31 +37,34 @@ describe('input as people type it', () => {
     'an empty key file name': [{ keyFile: ' ' }, 'keyFile is empty'],
     'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'Infinity to keep'],
     'a timeout that would fire at once': [{ requestTimeoutMs: 2 ** 31 }, '24 days'],
-    'a subnet without its length': [{ trustedProxies: ['10.0.0.0/'] }, 'subnets'],
+    'a subnet without its length': [
+      { trustedProxies: ['10.0.0.0/'] },
+      'invalid IP address or subnet'
+    ],
     'an empty list of applications': [{ applications: [] }, 'applications is empty'],
     'an application that is not set': [{ applications: [undefined as never] }, 'is empty'],
     'a topic as an application': [{ applications: ['/app/1/a/json'] }, 'such as my-app'],
     'an origin without its scheme': [{ origins: ['app.example:8080'] }, 'https://app.example'],
-    'an origin with a path': [{ origins: ['https://a.example/chat'] }, 'without a path'],
-    'an origin with a wildcard': [{ origins: ['https://*.example'] }, 'without a path or *'],
-    'the node as an origin': [{ origins: ['wss://node.example'] }, 'of your page'],
+    'an origin with a path': [{ origins: ['https://a.example/chat'] }, 'with no path'],
+    'an origin with a wildcard': [{ origins: ['https://*.example'] }, 'with no path or wildcard'],
+    'the node as an origin': [{ origins: ['wss://node.example'] }, "your page's scheme and host"],
     'a switch as text': [{ requireContentTopics: 'false' as never }, 'true or false'],
     'an authorize of null': [{ authorize: null as never }, 'must be a function'],
-    'a budget without an amount': [{ budget: { periodMs: 1 } }, 'messages, bytes or both'],
+    'a budget without an amount': [{ budget: { periodMs: 1 } }, '`messages`, `bytes` or both'],
     'a budget of NaN': [{ budget: { messages: Number.NaN } }, 'budget.messages'],
     'a budget below one message': [{ budget: { bytes: 50 } }, 'largest message fits'],
     'a retention below one message': [{ retention: { maxBytes: 10 } }, 'at least 307200'],
     'no room for requests': [{ maxIncomingBytes: 0 }, 'positive integer'],
     'an empty address': [{ listen: [''] }, 'listen is empty'],
-    'wss without a certificate': [{ listen: [`${A}s`] }, 'needs a certificate'],
+    'wss without a certificate': [{ listen: [`${A}s`] }, 'requires a certificate'],
     'the key of another certificate': [
       { tls: { cert, key: readFixture('renewed-key.pem') } },
       'does not match'
     ],
     'a key of another type': [{ tls: { cert, key: otherType } }, 'does not match'],
-    'a key with a passphrase': [{ tls: { cert, key: locked } }, 'has a passphrase'],
-    'key and certificate swapped': [{ tls: { cert: key, key: cert } }, 'swapped'],
-    'a path in place of a certificate': [{ tls: { cert: 'cert.pem', key } }, 'PEM text']
+    'a key with a passphrase': [{ tls: { cert, key: locked } }, 'is protected by a passphrase'],
+    'key and certificate swapped': [{ tls: { cert: key, key: cert } }, 'Did you swap'],
+    'a path in place of a certificate': [{ tls: { cert: 'cert.pem', key } }, 'complete PEM block']
   }
   for (const [name, [options, text]] of Object.entries(refused)) {
     it(`refuses ${name}`, async () => {
@@ -129,7 +132,7 @@ describe('input as people type it', () => {
       .to.have.nested.property('options.budget')
       .that.deep.equals({ messages: 5000, bytes: 50_000_000, periodMs: 3_600_000 })
     expect(() => parseCommand(['--budget-messages=5/1m', '--budget-bytes=5MB/1h'])).to.throw('same')
-    expect(() => parseCommand(['--budget-bytes=5MB'])).to.throw('for example 50MB/1h')
+    expect(() => parseCommand(['--budget-bytes=5MB'])).to.throw('such as 50MB/1h')
     for (const size of ['1,5GB', '10.000MB']) {
       expect(() => parseCommand([`--retention-bytes=${size}`])).to.throw('must be a size')
     }
@@ -138,7 +141,9 @@ describe('input as people type it', () => {
   it('names the right flag, and a peer id that is cut off', () => {
     expect(() => parseCommand([`--staticnode=${A}`])).to.throw('Did you mean --peer?')
     expect(() => parseCommand(['--databse', 'a'])).to.throw('Did you mean --database?')
-    expect(() => parseCommand(['--peer', `${A}/p2p/16Uiu2HA…`])).to.throw('cut off')
+    expect(() => parseCommand(['--peer', `${A}/p2p/16Uiu2HA…`])).to.throw(
+      'truncated or malformed peer id'
+    )
   })
 
   it('prints no password that is in the wrong place [slow]', async () => {
@@ -211,7 +216,7 @@ describe('input as people type it', () => {
     for (const flag of ['--retention-hours', '--retention-count']) {
       const { code, stderr } = await runCli(['--database', database, flag, '0'])
       expect(code).to.equal(2)
-      expect(stderr).to.include(`${flag} of 0 would delete`).and.include(`${flag} unlimited`)
+      expect(stderr).to.include(`${flag} is 0, which would delete`).and.include(`${flag} unlimited`)
     }
     const command = parseCommand(['--retention-hours=unlimited', '--retention-count=unlimited'])
     const { retention } = command.kind === 'run' ? command.options : {}

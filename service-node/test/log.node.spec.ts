@@ -20,7 +20,7 @@ import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 
-const NEWS = /^info (node started|node closed|peer connected|resumed|synced):/
+const NEWS = /^info (node started|node closed|peer connected|caught up on missed messages|synced):/
 /** The first bytes of a request of 100. */
 const PART = Uint8Array.of(100, 1, 2)
 
@@ -174,7 +174,10 @@ describe('the log', () => {
     await (await resources.client({})).dial(address)
     const count = (start: string) => faults().filter((line) => line.startsWith(start)).length
     await waitFor('the broken requests', () => count('debug request failed') === 3)
-    await waitFor('the wrong peers', () => count('info peer disconnected') === 2)
+    await waitFor(
+      'the wrong peers',
+      () => count('info peer disconnected') + count('info disconnected a peer') === 2
+    )
     expect(count('warn cannot connect to peer')).to.be.above(0)
   })
 })

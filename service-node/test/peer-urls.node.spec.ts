@@ -69,15 +69,16 @@ describe('a peer that is named by the URL of its clients', () => {
 
   it('is refused with the reason and without secrets if a client would refuse it', () => {
     for (const [given, reason] of Object.entries({
-      'https://node1.example/waku':
-        /^--peer https:\/\/node1.example\/waku: .* not of the form wss:/,
-      'wss://me:secret@node1.example': /^(?!.*secret).*not of the form/,
-      'wss://node1.example/waku?secret': /^(?!.*secret).*not of the form/,
-      [`wss://node1.example/waku/p2p/${ID.slice(0, -1)}`]: /cut off/
+      'https://node1.example/waku': /^--peer https:\/\/node1.example\/waku: not a WebSocket URL/,
+      'wss://me:secret@node1.example':
+        /^(?!.*secret).*must not contain credentials, a query string/,
+      'wss://node1.example/waku?secret':
+        /^(?!.*secret).*must not contain credentials, a query string/,
+      [`wss://node1.example/waku/p2p/${ID.slice(0, -1)}`]: /peer id is truncated/
     })) {
       expect(() => parseCommand(['--peer', given])).to.throw(reason)
     }
-    expect(() => parseCommand(['--listen', 'ws://127.0.0.1:1'])).to.throw('must be a multiaddr')
+    expect(() => parseCommand(['--listen', 'ws://127.0.0.1:1'])).to.throw('Expected a multiaddr')
   })
 
   it('is not used if it has another key, wherever the address has the peer id', async () => {

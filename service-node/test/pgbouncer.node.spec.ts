@@ -95,8 +95,8 @@ describe('PostgreSQL behind PgBouncer [slow]', () => {
     const url = await pool('pool_mode = transaction')
     for (const [wrong, cure] of [
       [await pool('pool_mode = statement'), 'pool_mode = transaction'],
-      [`${url}?options=-c%20search_path%3Dwaku`, 'needs a direct connection'],
-      [`${url}?statement_timeout=1000`, 'needs a direct connection'],
+      [`${url}?options=-c%20search_path%3Dwaku`, 'connect to PostgreSQL directly'],
+      [`${url}?statement_timeout=1000`, 'connect to PostgreSQL directly'],
       [`${url}x`, '[databases]']
     ] as const) {
       const error = await failureOf(resources.node({ database: wrong }))

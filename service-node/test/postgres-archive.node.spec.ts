@@ -109,7 +109,7 @@ describe('PostgresArchive, shared by several nodes [slow]', () => {
       return { code: response.status, ...((await response.json()) as Health) }
     }
     expect(await health()).to.include({ code: 503, status: 'not-ready' })
-    expect((await health()).reason).to.match(/^the archive does not work: /)
+    expect((await health()).reason).to.match(/^the archive is unavailable: /)
     const encoded = encodeMessage()
     expect(await push(client, node.multiaddrs[0], encoded)).to.have.property('statusCode', 500)
     expect(await query(client, node.multiaddrs[0])).to.have.property('statusCode', 500)

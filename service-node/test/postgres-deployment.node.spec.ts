@@ -131,7 +131,7 @@ describe('PostgreSQL as it is deployed [slow]', () => {
   it('says what a role needs to create the tables', async () => {
     await run('CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC')
     const { message } = await failureOf(open(database.replace('postgres@', 'guest@')))
-    expect(message).to.include('make it the owner of the database')
+    expect(message).to.include('make the role the owner of the database')
   })
 
   it('adopts tables without a version, during a VACUUM, with a role that does not own them', async () => {
@@ -247,8 +247,8 @@ describe('PostgreSQL as it is deployed [slow]', () => {
     for (const [wrong, cure] of [
       [`${url}require`, /sslrootcert.*sslmode=no-verify/],
       [`${url}verify-full&sslrootcert=${data}/missing.pem`, /missing.pem/],
-      [`${url.replace('hunter2', 'hunter22')}no-verify`, /right password/],
-      [`${url.replace(':hunter2', '')}no-verify`, /right password/],
+      [`${url.replace('hunter2', 'hunter22')}no-verify`, /correct password/],
+      [`${url.replace(':hunter2', '')}no-verify`, /correct password/],
       [url.replace(String(port), 'port'), /Invalid URL/]
     ] as const) {
       const error = await failureOf(open(wrong))

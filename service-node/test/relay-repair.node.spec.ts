@@ -174,7 +174,9 @@ describe('relay between two nodes [slow]', () => {
     await sleep(18_000) // A limit that counted from the start of the connection would now have 14 s left.
     await link.die()
     const diedAtMs = performance.now()
-    await waitFor('the warning', () => warnings.some((text) => text.includes('gone silent')))
+    await waitFor('the warning', () =>
+      warnings.some((text) => text.includes('a relay peer stopped responding'))
+    )
     await waitFor('their end', async () => (await metric(node, 'waku_connections')) === 0)
     expect(performance.now() - diedAtMs).to.be.above(22_000)
   })

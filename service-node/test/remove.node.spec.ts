@@ -150,7 +150,7 @@ function removesFrom(newDatabase: () => string | Promise<string>): void {
     await remove(database, hexOf(fresh), hexOf(old))
     const source = await fill(newFile(), [fresh, old])
     expect(await runCopy(['--database', source, '--to', database], () => {})).to.equal(
-      'copied 0 messages; the target already had 0; skipped 2 that had been removed from it'
+      'copied 0 messages; the target already had 0; skipped 2 that had been removed from the target'
     )
     const peer = await start(':memory:')
     const node = await start(database, { peers: peer.multiaddrs.slice(0, 1) })
@@ -357,9 +357,9 @@ describe('removing messages', () => {
       const reader = new DatabaseSync(database, { readOnly: true })
       reader.exec('BEGIN; SELECT * FROM messages')
       const args = ['remove', '--database', database, hexOf(row)]
-      expect((await runCli(args)).stderr).to.include('removed text is still on disk')
+      expect((await runCli(args)).stderr).to.include('removed messages is still on disk')
       reader.close()
-      expect((await runCli(args)).stderr).not.to.include('removed text')
+      expect((await runCli(args)).stderr).not.to.include('still on disk')
       expect(filesBeside(database)).not.to.include('secret')
     })
 
@@ -565,7 +565,7 @@ describe('removing messages', () => {
 
     it('creates no tables in a database that no node uses', async () => {
       const { message } = await failureOf(remove(await createDatabase(postgres), '0'.repeat(64)))
-      expect(message).to.equal('cannot open the database: it is not the database of a service node')
+      expect(message).to.equal('cannot open the database: not a service node database')
     })
   })
 
@@ -636,7 +636,7 @@ describe('removing messages', () => {
       expect(lines).to.have.length(5)
       expect(lines.join('')).to.match(/^[ -~é😀…]+$/u)
       expect(lines[1]).to.match(/^ {2}'é😀\\u\{1b\}\[2J.*x'…$/u)
-      expect(lines[3]).to.equal('  (2 bytes that are not text)')
+      expect(lines[3]).to.equal('  (2 bytes of binary data)')
     })
 
     it('refuses bad input to the command, and changes nothing', async () => {
@@ -647,19 +647,22 @@ describe('removing messages', () => {
       const damaged = `${good.slice(0, 20)}${good[20] === 'A' ? 'B' : 'A'}${good.slice(21)}`
       const topic = ['--yes', '--content-topic', CONTENT_TOPIC]
       const cases: [string[], string][] = [
-        [[good, older!], "message 2 of 2 is a page's cursor"],
+        [[good, older!], 'message 2 of 2 is a page cursor'],
         [[good, damaged], 'not a valid anchor or message hash'],
-        [[`${good} ${other}`], 'exactly one'],
+        [[`${good} ${other}`], 'a single 64-character value'],
         [[hexOf(rows[0]!).slice(1)], 'not a valid anchor or message hash'],
-        [[], 'needs anchors or hashes'],
+        [[], 'requires either a list of message anchors or hashes'],
         [[...topic, good], 'but not both'],
-        [[good, '--since', '2023-01-01'], 'need --content-topic'],
+        [[good, '--since', '2023-01-01'], 'require --content-topic'],
         [['--yes', '--content-topic', ''], '--content-topic must be a topic'],
-        [[...topic, '--content-topic', OTHER_TOPIC], 'only once'],
+        [[...topic, '--content-topic', OTHER_TOPIC], 'can only be specified once'],
         [[...topic, '--from', '2024-01-01'], "Unknown option '--from'"],
         [[...topic, '--since', '2023-01-02', '--until', '2023-01-01'], '--until must be later'],
         ...['', '1', '2023-02-30', '2023-01-01T10:00', '1/2/2023'].map(
-          (time): [string[], string] => [[...topic, '--since', time], '--since must be a time']
+          (time): [string[], string] => [
+            [...topic, '--since', time],
+            '--since must be a date and time'
+          ]
         )
       ]
       for (const [args, problem] of cases) {

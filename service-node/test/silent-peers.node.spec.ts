@@ -41,7 +41,8 @@ async function start(resources: Resources, options: ServiceNodeOptions = {}) {
     return (await push(client, address, encodeMessage({ payload, timestamp: now(), ...fields })))
       .statusCode
   }
-  const wasSilent = () => lines.some((line) => line.startsWith('warn a relay peer has gone silent'))
+  const wasSilent = () =>
+    lines.some((line) => line.startsWith('warn a relay peer stopped responding'))
   return { node, address, texts, say, wasSilent }
 }
 
@@ -276,7 +277,7 @@ describe('a silent relay peer [slow]', () => {
       const messages = [{ topic: TOPIC, data: encodeMessage() }]
       stream.send(toFrame(RPC.encode({ subscriptions: [], messages })))
     }
-    stream.abort(new Error('the relay is set up anew'))
+    stream.abort(new Error('the relay stream was reset'))
     await sleep(1000)
     link.kbitPerSecond = 1e6
     await waitFor('the messages', () => near.texts.length === 5)

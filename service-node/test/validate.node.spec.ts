@@ -70,7 +70,7 @@ describe('the option validate', () => {
       const { status, attempts } = await pusher.push(toMessage('a'))
       expect([status, attempts.length]).to.deep.equal(['published', 2])
       expect(attempts[0]!.statusDesc).to.include('try again').and.not.include('secret')
-      expect(lines.join()).to.match(/error validate failed.*secret/)
+      expect(lines.join()).to.match(/error the `validate` function failed.*secret/)
     })
   }
 
@@ -104,7 +104,7 @@ describe('the option validate', () => {
   it('refuses and logs an answer that is not a boolean, and an option that is not a function', async () => {
     const { send, lines } = await start((() => 'spam') as unknown as Validate)
     expect(await send()).to.equal(400)
-    expect(lines.join()).to.include('validate did not return true or false')
+    expect(lines.join()).to.include('the `validate` function did not return a boolean')
     const validate = /spam/ as unknown as Validate
     expect(await failureOf(resources.node({ validate }))).to.include({ parameter: 'validate' })
   })
