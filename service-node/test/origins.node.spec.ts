@@ -52,7 +52,7 @@ describe('origins', () => {
     const listing = await resources.node({ origins: good, listen })
     const suggested: string[] = []
     const warn = ({ origin }: { origin?: string }, text: string) =>
-      void (text.includes('--origin') && suggested.push(origin!))
+      void (/(with|pass) --origin/.test(text) && suggested.push(origin!))
     const limits = new ConnectionLimits({
       logger: { warn },
       origins: ['https://app.example'],
