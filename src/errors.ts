@@ -32,7 +32,7 @@ export const ERROR_CODES = {
       'a service node sent data that cannot be decoded, or your codec rejected a message (reported in `page.error`)',
     retryHelps: true,
     whatToDo:
-      'use another service node; if the error is in `page.error`, check your codec instead of retrying'
+      'for a `page.error`, check that your codec matches the messages; otherwise, use another service node'
   },
   ERR_PROTOCOL_VIOLATION: {
     cause: 'a service node violated the protocol',
@@ -43,7 +43,7 @@ export const ERROR_CODES = {
     cause: 'a service node rejected a request',
     retryHelps: true,
     whatToDo:
-      'check `error.statusCode`: for 429 or 5xx, try again later; for 403, log in as a user that the node allows; for any other 4xx, read `error.statusDesc`'
+      'check `error.statusCode`: for 429 or 5xx, try again later; for 403, log in as a user who has access to the node; for any other 4xx, read `error.statusDesc`'
   },
   ERR_NO_USABLE_PEER: {
     cause: 'none of the configured service nodes could be used',
@@ -104,7 +104,7 @@ export const ERROR_CODES = {
       "a pushed message, a channel's messages or a file's parts have not been confirmed as stored",
     retryHelps: true,
     whatToDo:
-      "in a channel, call `retry()` for the failed messages in `error.ids`, then `flush()` again; for a push or a file, check the device's clock"
+      "if you use a channel, call `retry()` for the failed messages in `error.ids`, then `flush()` again; otherwise, check that the device's clock is correct"
   },
   ERR_FILE_EXPIRED: {
     cause: 'every store node responded, but none has all parts of the file',

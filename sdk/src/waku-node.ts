@@ -150,7 +150,7 @@ export class WakuNode implements LightNode {
       protocols?.length && !protocols.includes(name as Protocols) ? [] : multicodec
     )
     if (codecs.length === 0) {
-      unsupported('dialling with the relay protocol', RUN_A_NODE)()
+      unsupported('dialing a peer for Waku Relay', RUN_A_NODE)()
     }
     const connection = await this.#view.dial(peer)
     if (protocols?.length) {

@@ -14,7 +14,7 @@ import { toList } from './verify.ts'
 
 const USAGE = `Usage: npm run switch -- /path/to/app
 
-Replaces ${SDK} with ${OUR_SDK} in an npm or pnpm project, and in all its libraries.`
+Replaces ${SDK} with ${OUR_SDK} in an npm or pnpm project and all of its dependencies.`
 
 const [path = '', ...rest] = process.argv.slice(2)
 if (path === '--help' || path === '-h') {
@@ -110,5 +110,7 @@ function mayUseSdk({ projects, lockFile }: App): boolean {
 }
 
 function noSdkError({ root }: App): Error {
-  return new Error(`Neither ${root} nor its libraries use ${SDK}, so there is nothing to switch.`)
+  return new Error(
+    `Neither ${root} nor any of its dependencies uses ${SDK}, so there is nothing to switch.`
+  )
 }

@@ -117,7 +117,7 @@ describe('the command copy', () => {
     newer.close()
     const before = filesBeside(from)
     for (const [source, target, reason] of [
-      [beside('missing'), beside('new'), 'cannot read the source: no such file'],
+      [beside('missing'), beside('new'), 'cannot read the source database: no such file'],
       [beside('text'), beside('new'), 'not an SQLite database'],
       [beside('foreign'), beside('new'), 'not a service node database'],
       [beside('newer'), beside('new'), 'Install a newer release'],
@@ -243,7 +243,7 @@ describe('the command copy', () => {
       const down = `postgres://me:secret@localhost/name?host=${encodeURIComponent(dirname(file))}`
       const unknown = empty.replace('postgres@', 'nobody:secret@')
       for (const [args, reason] of [
-        [['--database', down, '--to', file], 'cannot read the source: connect ENOENT'],
+        [['--database', down, '--to', file], 'cannot read the source database: connect ENOENT'],
         [['--database', file, '--to', down], 'cannot write to the target: connect ENOENT'],
         [['--database', file, '--to', unknown], 'cannot write to the target: role'],
         [['--database', file, down], 'Unexpected argument']

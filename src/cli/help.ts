@@ -44,7 +44,7 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
     ...READER_NOTES
   ],
   history: [
-    'TIME is a duration (2h means 2 hours ago), a Unix timestamp, or a date that starts with the year.',
+    'TIME is a duration (2h means 2 hours ago), a Unix timestamp, or a date such as 2026-05-01.',
     'Dates are in local time unless they end with a time zone such as Z, UTC or +02:00.',
     'history queries every node you specify. With --network alone, it queries only one node.',
     'It fails if it cannot fetch all the results, or if none of the messages can be decrypted.',

@@ -182,7 +182,7 @@ async function reading<T>(run: () => T | Promise<T>): Promise<T> {
   try {
     return await run()
   } catch (error) {
-    throw toDatabaseError('cannot read the source', findCause(error))
+    throw toDatabaseError('cannot read the source database', findCause(error))
   }
 }
 

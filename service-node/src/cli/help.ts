@@ -27,7 +27,7 @@ Network
                                   localhost for tcp, ws and, if there is a certificate, wss)
   --cluster-id <n>                cluster id (default: ${DEFAULT_OPTIONS.clusterId})
   --shard <n>                     shard to relay; may be repeated
-                                  (default: all shards with --shard-count, otherwise shard 0)
+                                  (default: all if --shard-count is set, otherwise shard 0)
   --shard-count <n>               number of shards in the network; turns on autosharding
   --peer <multiaddr|url>          peer to stay connected to, such as wss://node2.example/waku;
                                   may be repeated

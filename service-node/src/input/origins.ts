@@ -15,5 +15,5 @@ export function describeRefusal(origin: string): string {
   }
   return origin === 'file://'
     ? 'rejected a page loaded from a local file. If it is your desktop app, pass --origin file:// to allow it. Note that this also allows any other local file opened in Chromium or Electron'
-    : 'rejected a page from an unlisted origin. If the page is yours, add its origin with --origin'
+    : 'rejected a connection from an origin that is not allowed. If the origin is yours, add it with --origin'
 }

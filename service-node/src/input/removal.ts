@@ -73,7 +73,7 @@ function toRange({ contentTopic, since, until, ...others }: TopicRange): Selecti
   }
   const [from, to] = [toTime(since, 'since'), toTime(until, 'until')]
   if (from !== undefined && to !== undefined && from >= to) {
-    throw new InvalidArgumentError('until', 'must be later than `since`')
+    throw new InvalidArgumentError('until', 'must be later than the start of the range')
   }
   return { contentTopic, since: from, until: to }
 }

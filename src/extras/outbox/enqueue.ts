@@ -96,7 +96,7 @@ export function toEntry(
     if (!components.storage.keepsKeys) {
       throw new InvalidArgumentError(
         'key',
-        'requires outbox storage that supports keys (keepsKeys: true)'
+        'is not supported by this outbox storage; omit it, or use storage that declares keepsKeys: true'
       )
     }
     const scoped = JSON.stringify([pubsubTopic, message.contentTopic, options.key])

@@ -201,7 +201,7 @@ export function createFollower(
   function remove(entry: Entry): void {
     entries.delete(entry.topic.scope.name)
     entry.topic.scope.isClosed = true
-    entry.stop.abort(new ClosedError('the topic'))
+    entry.stop.abort(new ClosedError('the subscription to this topic'))
     leave(entry)
   }
 
@@ -236,7 +236,7 @@ export function createFollower(
   ): Promise<T> {
     const entry = entries.get(toName(topic))
     if (entry === undefined) {
-      throw new ClosedError('the topic')
+      throw new ClosedError('the subscription to this topic')
     }
     const { home, stop } = entry
     try {

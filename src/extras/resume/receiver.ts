@@ -162,7 +162,8 @@ function startReceiving(
         subscribe: (criteria, ...rest) =>
           topics
             .get(toScopeName(criteria.contentTopics, criteria.pubsubTopic))
-            ?.subscribe(filter, criteria, ...rest) ?? Promise.reject(new ClosedError('the topic'))
+            ?.subscribe(filter, criteria, ...rest) ??
+          Promise.reject(new ClosedError('the subscription to this topic'))
       }
     },
     {

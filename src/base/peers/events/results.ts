@@ -28,7 +28,7 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [/^503 .*maximum/, 'the node has reached its subscription limit'],
   [
     /not-relayed/,
-    'the node did not relay the message: it has no peers, or had already seen the message'
+    'the node did not relay the message, either because it had no peers or because the message was a duplicate'
   ],
   [/^4/, 'the node rejected the request as invalid']
 ]
