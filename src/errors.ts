@@ -227,9 +227,10 @@ export class RemoteStatusError extends WakuLightError {
   declare readonly peerId: string
 
   constructor(init: { statusCode: number; statusDesc: string; requestId: string; peerId: string }) {
-    super(
-      `the service node returned status ${init.statusCode}${init.statusDesc && `: ${init.statusDesc}`}`
-    )
+    // Light push 2 has no status codes.
+    const outcome =
+      init.statusCode === 0 ? 'rejected the request' : `returned status ${init.statusCode}`
+    super(`the service node ${outcome}${init.statusDesc && `: ${init.statusDesc}`}`)
     Object.assign(this, init)
   }
 }
@@ -390,7 +391,7 @@ export class ClosedError extends WakuLightError {
   constructor(what?: string) {
     super(
       what === undefined
-        ? 'the light node is closed; close it only after your last call has finished'
+        ? 'the light node is closed; close() cancels pending calls, so await them first'
         : `${what} is closed`
     )
   }

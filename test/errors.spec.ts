@@ -82,7 +82,7 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   ],
   [
     new ClosedError(),
-    'the light node is closed; close it only after your last call has finished',
+    'the light node is closed; close() cancels pending calls, so await them first',
     {}
   ],
   [
@@ -173,7 +173,7 @@ describe('WakuLightError', () => {
     )
     expect(new ClusterMismatchError(1, undefined, 'p').message).to.contain('in an unknown cluster')
     const silent = { statusCode: 0, statusDesc: '', requestId: '', peerId: 'p' }
-    expect(new RemoteStatusError(silent).message).to.equal('the service node returned status 0')
+    expect(new RemoteStatusError(silent).message).to.equal('the service node rejected the request')
     const failures = [{ peerId: 'p', error: new Error('gone') }]
     expect(new NoUsablePeerError(failures)).to.include({ failures })
     expect(new NoUsablePeerError([...failures, ...failures]).message).to.equal(

@@ -3,10 +3,10 @@ import { tcp } from '@libp2p/tcp'
 import { CODE_P2P } from '@multiformats/multiaddr'
 import { findBuiltIn } from '../base/lib/built-in.ts'
 import { allowTcp, type OtherTransports } from '../base/peers/dialing/other-transports.ts'
-import { OpenError } from '../base/peers/dialing/unreached.ts'
+import { markAsNaming } from '../base/peers/dialing/unreached.ts'
 import { isWebSocket } from '../base/peers/model/addresses.ts'
 import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
-import { ClosedError } from '../errors.ts'
+import { ClosedError, ConnectionError } from '../errors.ts'
 import { describeCode } from './open-failure.ts'
 import { type ClosingWebSockets, withUpgrade } from './websockets.ts'
 
@@ -51,7 +51,8 @@ function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
         } catch (cause) {
           options.signal.throwIfAborted()
           const name = address.decapsulateCode(CODE_P2P).toString()
-          throw new OpenError(name, describe(cause as Error, isOpened), { cause })
+          const message = `cannot connect to ${name}: ${describe(cause as Error, isOpened)}`
+          throw markAsNaming(new ConnectionError(message, { cause }))
         }
       }
       return transport

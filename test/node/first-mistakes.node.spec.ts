@@ -93,6 +93,6 @@ describe('a first push', () => {
     await node.close()
     const error = await outcome
     expect(error).to.include({ code: 'ERR_CLOSED' })
-    expect(error.message).to.include('close it only after your last call')
+    expect(error.message).to.include('await them first')
   })
 })

@@ -227,13 +227,15 @@ describe('createLightNode', () => {
       { dialTimeoutMs: Infinity } // the first address must not hold up the others
     )
     expect((await askEcho(node)).peerId).to.equal(service.peerId)
-    const refused = [at(await closedPort()), at(await closedPort())]
-    const other = await startLightNode(refused)
+    const refused = [await closedPort(), await closedPort()]
+    const other = await startLightNode(refused.map((port) => at(port)))
     const error = await caught(askEcho(other))
     expect(error).to.include({ code: 'ERR_CONNECTION' })
-    for (const address of refused) {
-      expect(error.message).to.include(address)
-    }
+    const reasons = refused.map(
+      (port) =>
+        `cannot connect to ws://127.0.0.1:${port}/: the node is not running, or the port is wrong (ECONNREFUSED)`
+    )
+    expect(error.message).to.equal(reasons.join('; '))
   })
 
   it('keeps the connection after a reset stream, an invalid response or no response', async () => {

@@ -11,7 +11,7 @@ import type { Peer } from '../model/peer.ts'
 import { createOutageError } from '../outage.ts'
 import { hooksOf } from '../transport/connection-hooks.ts'
 import type { Admissions } from './admissions.ts'
-import { noteUnreached, OpenError } from './unreached.ts'
+import { markAsNaming, namesNode, noteUnreached } from './unreached.ts'
 
 /** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
 const HEAD_START_MS = 250
@@ -206,13 +206,14 @@ export async function dialFirst(
       throw only
     }
     const reasons = errors.map((error, index) =>
-      errors.length === 1 || error instanceof OpenError
+      errors.length === 1 || namesNode(error)
         ? describe(error)
         : `${String(multiaddrs[index])}: ${describe(error)}`
     )
-    throw new ConnectionError(`dial failed: ${reasons.join('; ')}`, {
-      cause: errors.length === 1 ? only : reason
-    })
+    const options = { cause: errors.length === 1 ? only : reason }
+    throw errors.every(namesNode)
+      ? markAsNaming(new ConnectionError(reasons.join('; '), options))
+      : new ConnectionError(`dial failed: ${reasons.join('; ')}`, options)
   }
 }
 

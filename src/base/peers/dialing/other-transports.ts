@@ -1,9 +1,11 @@
 // What it takes to dial more than websockets. The light node of a page does not contain this file.
+
 import type { Libp2p } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { ConnectionError } from '../../../errors.ts'
 import { type AddressPolicy, isWebSocket, namesOf } from '../model/addresses.ts'
 import { dialFirst } from './dialer.ts'
+import { markAsNaming, namesNode } from './unreached.ts'
 
 /** Transports besides websockets. */
 export interface OtherTransports extends Required<Pick<AddressPolicy, 'toStandIn'>> {
@@ -94,7 +96,8 @@ const dialWebSocketsFirst: typeof dialFirst = async (libp2p, multiaddrs, timeout
       errors.push(error as Error)
     }
   }
-  throw new ConnectionError(errors.map(({ message }) => message).join('; then '), {
+  const error = new ConnectionError(errors.map(({ message }) => message).join('; '), {
     cause: new AggregateError(errors)
   })
+  throw errors.every(namesNode) ? markAsNaming(error) : error
 }

@@ -3,20 +3,18 @@ import { formatAddress, toAddressSpace, toUrl } from '../model/addresses.ts'
 import { type Peer, withoutPeerId } from '../model/peer.ts'
 import { UNREACHED } from '../outage.ts'
 
-/** A socket did not open. */
-export class OpenError extends ConnectionError {
-  constructor(address: string, reason?: string, options?: { cause?: unknown }) {
-    super(`cannot connect to ${address}${reason ? `: ${reason}` : ''}`, options)
-  }
+/** A WebSocket did not open, and the platform gave no reason. */
+export class UnopenedError extends ConnectionError {}
 
-  /** Tells {@link NoUsablePeerError} not to repeat the address. */
-  get namesNode(): true {
-    return true
-  }
+/** Marks an error whose message has the node's address, so that the errors around it don't name the node again. */
+export function markAsNaming<T extends Error>(error: T): T {
+  return Object.defineProperty(error, 'namesNode', { value: true })
 }
 
-/** A WebSocket did not open, and the platform gave no reason. */
-export class UnopenedError extends OpenError {}
+/** True for an error of {@link markAsNaming}. */
+export function namesNode(error: unknown): boolean {
+  return 'namesNode' in Object(error)
+}
 
 /** In a browser, records what is known about a dial that failed for no stated reason. Never rejects. */
 export async function noteUnreached(peer: Peer, error: unknown): Promise<void> {

@@ -17,7 +17,10 @@ export interface ResponseStatus {
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [/disk (is )?full|no space left/i, "the node's disk is full"],
   [/check (permissions|whether)/, "the node could not check this client's permissions"],
-  [/^429 .*budget/, 'too many requests: this IP address has used up its message quota'],
+  [
+    /^429 .*budget/,
+    'too many requests: this IP address has used up the budget that the node allows it'
+  ],
   [/^429|rate-limited/, "too many requests: the node's rate limit was exceeded"],
   [/^403|forbidden/, 'forbidden: the node does not allow this client, topic or query'],
   [/^404/, 'the node has no such subscription'],

@@ -4,11 +4,13 @@ import { reportAsync } from '../../lib/listeners.ts'
 import { NOT_A_MULTIADDR } from '../model/addresses.ts'
 import { hidePaths } from './results.ts'
 
-/** Describes an address that cannot be used. It may be mistyped, so all that follows its host or its `/ws` counts as a path. */
+/** Describes an address that cannot be used. It may be mistyped, so all that follows its host, port or `/ws` counts as a path. */
 export function describeSkipped({ peerId, error }: PeerFailure): Record<string, string> {
   const { address, message } = error as AddressError
   const hide = (text: string): string =>
-    text.replace(/^(\/.*?\/wss?\/(?!p2p\/)|(?!\/).*?[^/\\:][/\\]).+/, '$1…')
+    text
+      .replace(/^(\/.*?\/tcp\/\d+\/)(?!(wss?|tls|p2p)(\/|$)).+/, '$1…')
+      .replace(/^(\/.*?\/wss?\/(?!p2p\/)|(?!\/).*?[^/\\:][/\\]).+/, '$1…')
   const problem = message.slice(address.length).replace(new RegExp(`(${NOT_A_MULTIADDR}):.*`), '$1')
   return { peerId: hide(peerId), reason: hide(address) + problem }
 }

@@ -255,6 +255,7 @@ describe('the events of a light node', () => {
           `127.0.0.1:${port}/secret`,
           `ws:/127.0.0.1:${port}/secret`,
           `/ip4/127.0.0.1/tcp/${port}/ws/http-path/v1/secret`,
+          `/ip4/127.0.0.1/tcp/${port}/secret`,
           `http://127.0.0.1:${port}/secret`
         ]
         const { node, push, lines, events, failures } = await connect(addresses, host)

@@ -109,6 +109,7 @@ describe('parseServiceAddress [RE-11]', () => {
       'not a valid multiaddr'
     )
     expect(refusal('https://a.example/').message).to.include('not a WebSocket URL')
+    expect(refusal('ws://a.example:99999').message).to.include('the host or port is not valid')
   })
 
   it('rejects transports that browsers do not support', () => {
