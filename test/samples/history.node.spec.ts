@@ -119,7 +119,9 @@ describe('the recipes for reading history', () => {
     expect([shown(), button.hidden]).to.deep.equal([[...texts(0, 25), 'hello'], true])
     await lightNode.close()
     await waitFor('the error', () => problem.textContent.includes('reload'))
-    expect(logged).to.deep.equal(['the light node is closed'])
+    expect(logged).to.deep.equal([
+      'the light node is closed; close() cancels pending calls, so await them first'
+    ])
   })
 
   it('turns a feed into an observable of RxJS, which unsubscribes', async () => {
