@@ -39,7 +39,7 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
   sub: [
     'If the program reading the output falls 100 MB behind, sub stops listening, prints the',
     'messages it has buffered, and exits with code 1.',
-    'If the output is closed (by | head, for example), sub exits when the next message arrives.',
+    'If the output is closed, for example by `head`, sub exits when the next message arrives.',
     'Messages that cannot be decrypted do not count towards --count.',
     ...READER_NOTES
   ],

@@ -34,7 +34,7 @@ const NEEDED: ReadonlyMap<Service, string> = new Map([
 ])
 
 const GIVE_NETWORK =
-  'Pass --cluster-id with either --shard or --shard-count. Apps must set the `network` option to use this node.'
+  'Pass --cluster-id with either --shard or --shard-count. Apps that use this node need the same values in their `network` option.'
 
 /** Checks handshake, cluster, shards and services. */
 export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> {

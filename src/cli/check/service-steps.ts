@@ -127,7 +127,7 @@ function adviseOnStatus({
     return "Free up space on the node's disk, or lower the node's message retention limits."
   }
   if (statusDesc.includes('check permissions')) {
-    return `The node's \`authorize\` function threw an error. ${SEE_LOG} If it throws to reject unknown clients, pass --peer-key-file and allow that peer id.`
+    return `The node's \`authorize\` function threw an error. ${SEE_LOG} If that is how it rejects unknown clients, pass --peer-key-file with a key whose peer id it allows.`
   }
   if (statusCode === 429) {
     return "Try again later, or raise the node's rate limits or its --budget-messages and --budget-bytes quotas."

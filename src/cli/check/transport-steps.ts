@@ -104,7 +104,10 @@ async function checkPlainTcp(
     if (protocol === 'http') {
       throw (
         (await explainAdminPort(route, signal)) ??
-        new Fault('the port speaks HTTP', 'If it is a WebSocket port, add /ws after the port.')
+        new Fault(
+          'the port responded with HTTP instead of libp2p',
+          'If it is a WebSocket port, add /ws after the port.'
+        )
       )
     }
     throw new Fault('the server closed the connection or uses a different protocol', FULL)

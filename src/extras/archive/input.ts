@@ -222,7 +222,10 @@ function copyMarks(marks: Readonly<Record<string, unknown>>): [string, unknown][
   try {
     return Object.entries(structuredClone(marks))
   } catch {
-    throw new InvalidArgumentError('marks', 'must be structured-cloneable')
+    throw new InvalidArgumentError(
+      'marks',
+      'must contain only values that structuredClone() can copy'
+    )
   }
 }
 

@@ -34,7 +34,7 @@ export function findExcess(
   }
   return counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > maxBytes
     ? new LimitExceededError(
-        `the message does not fit in the outbox (limit: ${maxBytes} bytes)`,
+        `the message would take the outbox over its limit of ${maxBytes} bytes`,
         maxBytes
       )
     : undefined
