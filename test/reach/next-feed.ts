@@ -18,7 +18,8 @@ const options = { cwd: folder, env: { ...process.env, NEXT_TELEMETRY_DISABLED: '
 
 process.chdir(join(import.meta.dirname, '../..'))
 writeFeedApp(join(folder, 'app'), SERVICE_NODE, `/reach/1/${NAME}/json`)
-writeLobbyApp(join(folder, 'app/lobby'), SERVICE_NODE)
+// Other set-ups run the README's program, which posts to the guide's own topic.
+writeLobbyApp(join(folder, 'app/lobby'), SERVICE_NODE, 'next-feed')
 cpSync(join(project, 'next/app/layout.jsx'), join(folder, 'app/layout.jsx'))
 const config = JSON.stringify({ turbopack: { root: project } })
 writeFileSync(join(folder, 'next.config.js'), `export default ${config}`)
