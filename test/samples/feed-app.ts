@@ -17,7 +17,7 @@ export function writeFeedApp(folder: string, address: string, topic: string): vo
 }
 
 /** Writes the three files of the Next.js app of docs/feed.md into a folder, with another service node. */
-export function writeLobbyApp(folder: string, address: string, application = 'team-chat'): void {
+export function writeLobbyApp(folder: string, address: string, application: string): void {
   mkdirSync(folder, { recursive: true })
   for (const name of ['page.tsx', 'lobby.tsx', 'feed.tsx']) {
     const code = readSample(FEED_GUIDE, `// app/${name}`).replace('ws://127.0.0.1:8100', address)
