@@ -27,6 +27,7 @@ import {
   UnsupportedError,
   WakuLightError
 } from 'waku-light/errors'
+import { markAsNaming } from '../src/base/peers/dialing/unreached.ts'
 
 /** One error of each class, with its fields. */
 const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
@@ -165,6 +166,16 @@ describe('WakuLightError', () => {
     ]) {
       expect(error.cause).to.equal(cause)
     }
+  })
+
+  it('does not put a label on a failure that already names its node', () => {
+    const error = markAsNaming(new ConnectionError('cannot connect to ws://a.example'))
+    const named = { peerId: '/dns4/a.example/tcp/80/ws', error }
+    const other = { peerId: 'p', error: new Error('gone') }
+    expect(new NoUsablePeerError([named]).message).to.equal(error.message)
+    expect(new NoUsablePeerError([named, other]).message).to.equal(
+      `no service node could be used (${error.message}; p: gone)`
+    )
   })
 
   it('has a message even if data is missing', () => {

@@ -11,7 +11,7 @@ export function markAsNaming<T extends Error>(error: T): T {
   return Object.defineProperty(error, 'namesNode', { value: true })
 }
 
-/** True for an error of {@link markAsNaming}. */
+/** True for an error of {@link markAsNaming}. `errors.ts` and the command can't import this file, so they read the mark themselves. */
 export function namesNode(error: unknown): boolean {
   return 'namesNode' in Object(error)
 }
