@@ -7,10 +7,7 @@ import { readBenchTables, readComparison } from './lib/bench-tables.js'
 import { readInlineCalls } from './lib/inline-calls.js'
 import { listGuides } from './lib/manual.ts'
 import { TSC, TSC_6 } from './lib/package.js'
-import { generateReleasedTypes, generateSampleTypes } from './lib/sample-types.ts'
-
-/** For one sample of an earlier release, which tests our API but does not fit React's types. */
-const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
+import { generateSampleTypes } from './lib/sample-types.ts'
 
 /** The errors that pass on a node's answer or another error. Whether a retry helps depends on that. */
 const RETRY_DEPENDS_ON = {
@@ -128,41 +125,29 @@ function checkPaths() {
     .map((path) => `docs/contributing/architecture.md: there is no ${path}`)
 }
 
-/** With both compilers, compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
+/** With both compilers, compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts. */
 function checkSamples() {
   const folder = '.cache/samples'
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   generateSampleTypes(folder)
-  generateReleasedTypes(folder)
-  for (const file of globSync('test/releases/*/names.json')) {
-    for (const [from, names] of Object.entries(JSON.parse(readFileSync(file, 'utf8')))) {
-      const code = `export type { ${names.replaceAll(' ', ', ')} } from '${from}'`
-      writeFileSync(`${folder}/${`${file}-${from}`.replace(/\W/g, '-')}.ts`, code)
-    }
-  }
   for (const document of documents) {
     writeFileSync(
       `${folder}/${document.replace(/[/\\]/g, '-')}-inline.ts`,
       readInlineCalls(document)
     )
   }
-  const earlier = globSync('test/releases/*/samples.md')
-  for (const document of [...documents, ...globSync('{site/*,bench/README}.md'), ...earlier]) {
+  for (const document of [...documents, ...globSync('{site/*,bench/README}.md')]) {
     const text = readFileSync(document, 'utf8')
-    const fence = earlier.includes(document)
-      ? /^```(tsx?)\n([^]*?)^```/gm
-      : /^```([jt]sx?)\n([^]*?)^```/gm
-    for (const { 1: type, 2: code, index } of text.matchAll(fence)) {
+    for (const { 1: type, 2: code, index } of text.matchAll(/^```([jt]sx?)\n([^]*?)^```/gm)) {
       const line = text.slice(0, index).split('\n').length
       const prefix = document.replace(/[/\\]/g, '-')
       // Samples that start with `// app/NAME` are the files of one app, and import each other.
       const [, file] = /^\/\/ app\/(\w+)/.exec(code) ?? []
       const name = `${prefix}-${file ?? line}.${type.replace('j', 't')}`
       const linked = file ? code.replace(/from '\.\/(\w+)'/g, `from './${prefix}-$1.js'`) : code
-      const head = type === 'tsx' && document.includes('3108709') ? LOOSE_JSX : ''
       const switched = linked.replaceAll("from '@waku/sdk'", "from 'waku-light-sdk'")
-      writeFileSync(`${folder}/${name}`, `${head}${'\n'.repeat(line)}${switched}export {}\n`) // keeps the line numbers
+      writeFileSync(`${folder}/${name}`, `${'\n'.repeat(line)}${switched}export {}\n`) // keeps the line numbers
     }
   }
   writeFileSync(
@@ -177,13 +162,7 @@ function checkSamples() {
       ]
     })
   )
-  // One sample of 0.3.0 has never compiled with TypeScript 6.
-  const exclude = ['test-releases-7602a70-samples.md-133.ts']
-  writeFileSync(
-    `${folder}/tsconfig.6.json`,
-    JSON.stringify({ extends: './tsconfig.json', exclude })
-  )
-  return [`${TSC} -p ${folder}`, `${TSC_6} -p ${folder}/tsconfig.6.json`].flatMap((compiler) => {
+  return [`${TSC} -p ${folder}`, `${TSC_6} -p ${folder}`].flatMap((compiler) => {
     const { status, stdout, stderr } = spawnSync(`${compiler} --pretty false`, {
       encoding: 'utf8',
       shell: true

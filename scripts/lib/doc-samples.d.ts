@@ -30,10 +30,6 @@ declare global {
   const encrypt: typeof import('waku-light/encryption').encrypt
   const decrypt: typeof import('waku-light/encryption').decrypt
   const createLightNode: typeof import('waku-light/node').createLightNode
-  function looseJsx(...parts: unknown[]): object
-  namespace looseJsx.JSX {
-    type IntrinsicElements = Record<string, object>
-  }
   const useSyncExternalStore: typeof import('react').useSyncExternalStore
 
   const node: import('waku-light/node').LightNode

@@ -3,9 +3,6 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join, resolve } from 'node:path'
 
-/** The message of the guide up to 0.7.0. */
-const RELEASED_PROTO = 'syntax = "proto3"; message Post { string nick = 1; string text = 2; }'
-
 /**
  * Writes the guide's files into a folder, and runs the guide's command there. The result is `generated/post.ts`.
  *
@@ -23,16 +20,4 @@ export function generateSampleTypes(folder: string, otherProto?: string): void {
   const PATH = [resolve('node_modules/.bin'), process.env.PATH].join(delimiter) // as with npx
   const env = { ...process.env, PATH }
   execFileSync(process.execPath, [buf, ...args.split(' ')], { cwd: folder, env })
-}
-
-/** Generates `post.ts` with protons, for the samples of earlier releases. */
-export function generateReleasedTypes(folder: string): void {
-  writeFileSync(join(folder, 'post.proto'), RELEASED_PROTO)
-  const protons = resolve('node_modules/protons/dist/bin/protons.js')
-  execFileSync(process.execPath, [protons, 'post.proto'], { cwd: folder })
-  const file = join(folder, 'post.ts')
-  writeFileSync(
-    file,
-    `// @ts-nocheck: our \`erasableSyntaxOnly\` refuses its namespace\n${readFileSync(file, 'utf8')}`
-  )
 }

@@ -3,7 +3,6 @@ import type { Expectation, Sample } from './run.ts'
 
 const EXAMPLES: Record<string, Expectation> = {
   'bot.ts': { shows: /Grace: later/, isEndless: true },
-  'history.ts': { shows: /earlier[^]*complete/ }, // of earlier releases
   'outbox.ts': { shows: /-> stored/ },
   'publish.ts': { shows: /status: 'published'/ },
   'resume.ts': { shows: /earlier[^]*later/, isEndless: true }

@@ -18,10 +18,6 @@ export const client = new QueryClient()
 /** Returns the cache as a persister would save it. */
 export const save = () => JSON.stringify(dehydrate(client))
 
-export async function refetch() {
-  await client.getQueryCache().findAll({ type: 'active' })[0]!.fetch()
-}
-
 /** A busy browser reports several changes at once, the oldest first. This observer always does. */
 class BusyObserver extends IntersectionObserver {
   constructor(callback: IntersectionObserverCallback, options?: IntersectionObserverInit) {

@@ -237,46 +237,4 @@ describe('the recipes for reading history', () => {
     expect(await tab.evaluate(() => page.client.isFetching()), 'retries').to.equal(0)
     expect(errors).to.deep.equal([])
   })
-
-  it('still runs the released feed in React, which scrolls, jumps and stays live [slow]', async () => {
-    const { node, tab, errors, open, shows } = await serveTanStackRecipe(
-      'test/releases/a319a17/samples.md'
-    )
-    const scrollDown = () => tab.evaluate(() => scrollTo(0, document.body.scrollHeight))
-    await open()
-    await shows(69, 90)
-    await scrollDown()
-    await shows(49, 90)
-    await node.add(90, 93)
-    await tab.evaluate(() => page.client.invalidateQueries())
-    await shows(49, 93)
-    await tab.evaluate(() => page.refetch())
-    await shows(49, 93)
-
-    await node.stop()
-    await scrollDown()
-    await tab.locator('p:not(:empty)').waitFor()
-    await node.start()
-    await node.add(93, 95)
-    await shows(29, 95)
-
-    const cache = await tab.evaluate(() => page.save())
-    await tab.goto('about:blank')
-    await node.add(95, 96)
-    await open(cache)
-    await shows(29, 96)
-
-    await tab.getByLabel('Jump to').fill(new Date(node.timeOf(60)).toISOString().slice(0, 16))
-    await shows(50, 70)
-    for (const to of [91, 96]) {
-      await tab.getByRole('button', { name: 'Newer' }).click()
-      await shows(50, to)
-    }
-    await node.add(96, 97)
-    await shows(50, 97)
-    await tab.evaluate(() => page.refetch())
-    await node.add(97, 98)
-    await shows(50, 98)
-    expect(errors).to.deep.equal([])
-  })
 })

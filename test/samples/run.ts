@@ -6,11 +6,11 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
-import { build, transformSync } from 'esbuild'
+import { build } from 'esbuild'
 import { type Browser, chromium } from 'playwright-core'
 import type { PreviewServer } from 'vite'
 import { findPort } from '../../scripts/lib/ports.ts'
-import { generateReleasedTypes, generateSampleTypes } from '../../scripts/lib/sample-types.ts'
+import { generateSampleTypes } from '../../scripts/lib/sample-types.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
@@ -43,15 +43,6 @@ interface Running {
   stop(): Promise<unknown>
 }
 
-/** Returns the samples that no earlier one repeats. Comments, types and addresses make no difference. */
-export function withoutRepeats(samples: readonly Sample[]): Sample[] {
-  const keys = samples.map((sample) => {
-    const { code } = transformSync(toProgram(sample), { loader: 'ts', minifyWhitespace: true })
-    return [code, sample.shows, sample.isEndless].join()
-  })
-  return samples.filter((_, index) => keys.indexOf(keys[index]!) === index)
-}
-
 function toProgram({ code, prepend = '', append = '' }: Sample): string {
   const local = code.replace(ADDRESS, 'globalThis.serviceNodes[0]')
   return `${prepend}\n${local}\n${append}\nconsole.log('${END}')\nexport {}`
@@ -73,9 +64,6 @@ export function itRuns(samples: readonly Sample[]): void {
     }
     if (samples.some(({ code }) => code.includes("'./generated/post.js'"))) {
       generateSampleTypes(folder)
-    }
-    if (samples.some(({ code }) => code.includes("'./post.js'"))) {
-      generateReleasedTypes(folder)
     }
     server = await servePages(folder, samples)
   })
