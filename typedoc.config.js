@@ -37,10 +37,10 @@ export default {
   intentionallyNotExported: [
     'ChannelArchive',
     'ChannelArchiveInit',
-    'CountedSharding',
+
     'DeprecatedOutboxComponents',
     'DeprecatedPushProgress',
-    'DeprecatedSyncComponents',
+
     'ErrorByCode',
     'FeedFor',
     'Infer',

@@ -1,7 +1,6 @@
 import { monotonicNow } from '../base/lib/async/clock.ts'
 import type { Deadline } from '../base/lib/async/deadline.ts'
 import { definedOnly } from '../base/lib/checks.ts'
-import { upgradePeers } from '../base/peers/deprecated.ts'
 import type { Clock } from '../base/peers/limits/rate-limit.ts'
 import type { DeprecatedPushProgress } from './deprecated-types.ts'
 import type { LightPushClientInit, LightPushComponents } from './options.ts'
@@ -38,7 +37,7 @@ export function upgradeArguments(
 ): [LightPushComponents, LightPushClientInit] {
   return [
     components?.servicePeers?.request !== undefined
-      ? { servicePeers: upgradePeers(components.servicePeers), store: components.store ?? store }
+      ? { servicePeers: components.servicePeers, store: components.store ?? store }
       : components,
     {
       ...options,

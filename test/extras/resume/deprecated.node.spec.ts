@@ -8,7 +8,7 @@ import {
   type ResumeInit,
   type ResumeStore
 } from 'waku-light/resume'
-import { fillGaps } from 'waku-light/store'
+import { sources } from 'waku-light/store'
 import { failure } from '../../helpers/collect.ts'
 import { HOUR_MS, MINUTE_MS, START_MS, TOPIC, World } from './world.ts'
 
@@ -110,7 +110,7 @@ describe('resume as the first release offered it', () => {
   it('takes walker, pageLimit, overlapMs, healingMs and now', async () => {
     const resume = createResume(world.components(), {
       contentTopics: [TOPIC],
-      walker: fillGaps('all'),
+      walker: sources('all'),
       pageLimit: 2,
       overlapMs: HOUR_MS,
       healingMs: 0,

@@ -108,7 +108,7 @@ function observeStore(
   const added = {
     onProgress,
     ...definedOnly({ pageLimit }),
-    ...(walker && { walker, peerId: undefined })
+    ...(walker && { strategy: walker, peerId: undefined })
   }
   const observed: Omit<ResumeStore, 'follow'> = {
     async *queryPages(criteria, options) {
