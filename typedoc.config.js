@@ -38,14 +38,12 @@ export default {
     'ChannelArchive',
     'ChannelArchiveInit',
 
-    'DeprecatedOutboxComponents',
     'DeprecatedPushProgress',
 
     'ErrorByCode',
     'FeedFor',
     'Infer',
-    'Locks',
-    'TabChannel'
+    'Locks'
   ],
   validation: { notExported: true, invalidLink: true, rewrittenLink: true, notDocumented: true },
   requiredToBeDocumented: [
