@@ -1,6 +1,5 @@
 // Chooses the socket that opens before the host exists, and takes the one that the page has opened.
 import { tagOf } from '../base/lib/checks.ts'
-import { warnOnce } from '../base/lib/input.ts'
 import { splitAddresses } from '../base/peers/model/address-list.ts'
 import {
   formatAddress,
@@ -25,7 +24,7 @@ export interface FirstSocket {
  * Returns undefined unless the first address is a websocket address that may be dialed. Runs before the other options are checked, so
  * that the app's socket is closed even if one of them is invalid.
  *
- * @throws an {@link InvalidArgumentError} if `socket` is not a WebSocket
+ * @throws an {@link InvalidArgumentError} if `socket` is not a WebSocket to that address
  */
 export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSocket | undefined {
   const socket = options?.socket ?? undefined
@@ -37,9 +36,10 @@ export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSo
     return undefined
   }
   if (socket !== undefined && socket.url !== url) {
-    const cure = `open the socket with the URL of the first service node, ${formatAddress(url)}`
-    warnOnce(`the \`socket\` option was ignored; ${cure}`)
-  } else if (socket !== undefined && !(TAKEN in socket)) {
+    const problem = `must be opened with the URL of the first service node, ${formatAddress(url)}`
+    throw new InvalidArgumentError('socket', problem)
+  }
+  if (socket !== undefined && !(TAKEN in socket)) {
     Object.defineProperty(socket, TAKEN, { value: true })
     socket.addEventListener('error', () => {}) // The `ws` package would throw if we close it while it connects.
     return { url, given: socket.readyState < socket.CLOSING ? socket : undefined }

@@ -11,3 +11,6 @@ export interface OpenSocket {
 export function openSocket(url: string, _dialed?: Promise<void>): OpenSocket {
   return { socket: new WebSocket(url), destroy: () => undefined, isQueued: true }
 }
+
+/** A browser applies its proxy by itself. */
+export function assertProxyWorks(): void {}

@@ -1,6 +1,9 @@
 import { BLOCKED_PORT } from '../base/lib/shared-texts.ts'
 import { describeOpenFailure } from './open-failure.ts'
 import type { OpenSocket, openSocket as openInBrowser } from './open-socket.browser.ts'
+import { assertProxyWorks, findDispatcher } from './proxy.ts'
+
+export { assertProxyWorks }
 
 interface Destroyable {
   destroy(): void
@@ -28,9 +31,12 @@ const MAX_MESSAGE_BYTES = 16 * 1024 * 1024
  * module makes that call, and a direct connection would reveal its IP address
  */
 export const openSocket: typeof openInBrowser = (url, dialed): OpenSocket => {
+  assertProxyWorks()
   // Reading `WebSocket` loads undici, which then sets its global dispatcher.
   let dispatcher =
-    typeof WebSocket === 'function' ? (findDispatcher(1) ?? findDispatcher(2)) : undefined
+    typeof WebSocket === 'function'
+      ? (findDispatcher<Dispatcher>(1) ?? findDispatcher<Dispatcher>(2))
+      : undefined
   const sockets: Destroyable[] = []
   let cause: string | undefined
   let isDispatched = false
@@ -48,10 +54,11 @@ export const openSocket: typeof openInBrowser = (url, dialed): OpenSocket => {
   }
   const send = (options: DispatchOptions, handler: Record<string, unknown>): unknown => {
     isDispatched = true
+    assertProxyWorks()
     cause = undefined
     delete options.headers?.['sec-websocket-extensions'] // Encrypted traffic does not compress.
     // The `WebSocket` of undici 8 (Node.js 26) passes a new kind of handler, which older dispatchers reject.
-    const [legacy, current] = [1, 2].map(findDispatcher)
+    const [legacy, current] = [1, 2].map(findDispatcher<Dispatcher>)
     dispatcher = 'onRequestStart' in handler ? (current ?? legacy) : (legacy ?? current)
     // Over HTTP/2, we could only destroy the websocket's stream, not its connection.
     return dispatcher?.dispatch({ ...options, allowH2: false }, new Proxy(handler, { get }))
@@ -86,12 +93,6 @@ export const openSocket: typeof openInBrowser = (url, dialed): OpenSocket => {
       }
     }
   }
-}
-
-/** Returns the global dispatcher for one version of undici's dispatcher API. */
-function findDispatcher(version: number): Dispatcher | undefined {
-  const global = globalThis as unknown as Record<symbol, Dispatcher | undefined>
-  return global[Symbol.for(`undici.globalDispatcher.${version}`)]
 }
 
 function isDestroyable(value: unknown): value is Destroyable {

@@ -8,7 +8,11 @@ import { isWebSocket } from '../base/peers/model/addresses.ts'
 import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
 import { ClosedError, ConnectionError } from '../errors.ts'
 import { describeCode } from './open-failure.ts'
+import { hasProxy } from './proxy.ts'
 import { type ClosingWebSockets, withUpgrade } from './websockets.ts'
+
+const BYPASSES_PROXY =
+  "plain TCP would bypass this program's proxy (undici's global dispatcher); use a WebSocket address"
 
 /** What a light node needs to dial TCP. */
 interface TcpSupport extends OtherTransports {
@@ -23,7 +27,10 @@ interface TcpSupport extends OtherTransports {
 export const tcpSupport: TcpSupport | undefined = /* @__PURE__ */ createTcpSupport()
 
 function createTcpSupport(): TcpSupport | undefined {
-  return findBuiltIn('node:net') === undefined ? undefined : { ...allowTcp(), addTo }
+  const others = allowTcp()
+  const toStandIn: TcpSupport['toStandIn'] = (address, refuse) =>
+    hasProxy() ? refuse(BYPASSES_PROXY) : others.toStandIn(address, refuse)
+  return findBuiltIn('node:net') && { ...others, toStandIn, addTo }
 }
 
 function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
@@ -47,6 +54,9 @@ function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
           return connection
         }
         try {
+          if (hasProxy()) {
+            throw new Error(BYPASSES_PROXY) // It was set after the address was added.
+          }
           return await plain.dial(address, withUpgrade(options, upgrade))
         } catch (cause) {
           options.signal.throwIfAborted()

@@ -7,7 +7,6 @@ import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { warningsOf } from '../helpers/warnings.ts'
 import { caught } from './helpers/caught.ts'
 
 const { WebSocket: Platform } = globalThis
@@ -112,16 +111,13 @@ for (const host of HOST_NAMES) {
 
     it('is left alone if it leads to a spare node, or to an address that is refused', async () => {
       const socket = await openSocket(spare)
-      const warnings = await warningsOf(async () => {
-        const creating = create({ serviceNodes: [address, spare], socket })
-        expect(own.map(({ url }) => url)).to.deep.equal([urlOf(address)])
-        await (await creating).close()
-        const refused = await create({ serviceNodes: [`${urlOf(spare)}p2p/16Uiu2`], socket })
-        expect(await caught(read(refused))).to.have.property('code', 'ERR_ADDRESS')
-        await caught(create({ socket, pingIntervalMs: -1 }))
-      })
-      expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include('the `socket` option was ignored').and.include(urlOf(address))
+      const error = await caught(create({ serviceNodes: [address, spare], socket }))
+      expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'socket' })
+      expect(error.message).to.include(urlOf(address))
+      expect(own).to.deep.equal([])
+      const refused = await create({ serviceNodes: [`${urlOf(spare)}p2p/16Uiu2`], socket })
+      expect(await caught(read(refused))).to.have.property('code', 'ERR_ADDRESS')
+      await caught(create({ socket, pingIntervalMs: -1 }))
       expect(socket.readyState).to.equal(Platform.OPEN)
     })
 

@@ -76,6 +76,7 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
       peerId,
       ports,
       requests,
+      addresses: { ws: listed[0]!, tcp: listed[1]! },
       preset: `{ clusterId: 66, shards: [0], discovery: [${list}] }`,
       contacts: () => ({ ws: ws.accepted(), tcp: tcp.accepted(), dns: dns.questions.length })
     }
@@ -235,8 +236,7 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
             setItem: (_, text) => writeFileSync('${file}', text)
           }
           ${recipe('Socks5', '').replace(/serviceNodes.*/, `nodeStorage, network: ${network.preset}`)}`
-        const careless = sample.replace('websocketsOnly: true,', '')
-        expect((await run(proxy.port, careless, 'read(node)')).result).to.equal('reads')
+        expect((await run(proxy.port, sample, 'read(node)')).result).to.equal('reads')
         expect(String(Buffer.concat(proxy.read().sent))).to.include('GET /dns-query')
 
         await proxy.stop()
@@ -244,10 +244,35 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
         const { result } = await run(proxy.port, sample, 'read(node)')
         expect(network.contacts()).to.deep.equal(earlier)
         expect(result).to.include('the proxy cannot be reached (ECONNREFUSED)')
+      })
 
-        // The guide warns of this.
-        expect((await run(proxy.port, careless, 'read(node)')).result).to.equal('reads')
-        expect(network.contacts().tcp).to.be.above(earlier.tcp)
+      it('opens no connection that would bypass the proxy, whenever that was set', async () => {
+        const [network, proxy] = [await startNetwork(), await startSocks(resources)]
+        const { ws, tcp } = network.addresses
+        const set = 'setGlobalDispatcher(new Socks5ProxyAgent("socks5:"))'
+        const create = (address: string) =>
+          `const node = await createLightNode({ serviceNodes: ['${address}'] })`
+        const refused = `const node = { close() {} }
+          const create = () => createLightNode({ serviceNodes: ['${ws}'] }).catch(String)`
+        const late = `const creating = createLightNode({ serviceNodes: ['${tcp}'] })
+          ${set}
+          const node = await creating`
+        // Node.js 26 ignores what undici 6 sets.
+        const older = `Object.defineProperty(process.versions, 'undici', { value: '8.0.0' })
+          const { ProxyAgent, setGlobalDispatcher: setOlder } = await import('undici6')
+          setOlder(new ProxyAgent('http://127.0.0.1:${proxy.port}'))`
+        for (const [sample, call, cause] of [
+          [`${set}; ${create(tcp)}`, 'read(node)', 'would bypass'],
+          [late, 'read(node)', 'would bypass'],
+          [`${set}; globalThis.WebSocket = class {}; ${refused}`, 'create()', 'built-in WebSocket'],
+          [`${set}; process.versions.deno = '2'; ${refused}`, 'create()', 'built-in WebSocket'],
+          [`${older}; ${refused}`, 'create()', 'set it with undici 8']
+        ] as const) {
+          expect((await run(proxy.port, sample, call)).result).to.include(cause)
+        }
+        expect(network.contacts()).to.deep.equal({ ws: 0, tcp: 0, dns: 0 })
+        const plain = `setGlobalDispatcher(new (await import('undici')).Agent()); ${create(tcp)}`
+        expect((await run(proxy.port, plain, 'read(node)')).result).to.equal('reads')
       })
 
       it('says why a proxy that is up does not connect', async () => {
