@@ -57,7 +57,7 @@ export const ERROR_CODES = {
   },
   ERR_ADDRESS: {
     cause:
-      'an address is malformed or cannot be dialed from here (ws:// on an HTTPS page; TCP in a browser or when `websocketsOnly` is set)',
+      'an address is malformed or cannot be dialed from here (ws:// on an HTTPS page; TCP in a browser, behind a proxy or with `websocketsOnly`)',
     retryHelps: false,
     whatToDo: 'use another address; the error message says what is wrong with this one'
   },
@@ -145,12 +145,21 @@ export abstract class WakuLightError extends Error {
   }
 }
 
+/** A problem that a schema has found in your data, in the form that Standard Schema defines. */
+export interface SchemaIssue {
+  readonly message: string
+  /** The keys that lead to the invalid value. */
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
+}
+
 /** An argument is invalid. Thrown before any I/O. */
 export class InvalidArgumentError extends WakuLightError {
   override readonly name: string = 'InvalidArgumentError'
   override readonly code = 'ERR_INVALID_ARGUMENT'
   /** The name of the argument, or a path such as `criteria.timeStart`. */
   readonly parameter: string
+  /** If a schema has rejected your data, all the issues that it has found. */
+  declare readonly issues?: readonly SchemaIssue[]
 
   constructor(parameter: string, problem: string, options?: { cause?: unknown }) {
     super(`${parameter} ${problem}`, options)
@@ -176,7 +185,7 @@ export class MessageTooLargeError extends WakuLightError {
   }
 }
 
-/** A service node sent bytes that cannot be decoded. */
+/** A service node sent bytes that cannot be decoded, or a codec rejected a message. */
 export class InvalidMessageError extends WakuLightError {
   override readonly name: string = 'InvalidMessageError'
   override readonly code = 'ERR_INVALID_MESSAGE'
@@ -317,7 +326,7 @@ export class ClusterMismatchError extends WakuLightError {
 
 /**
  * Service nodes report different shards, and there is no `network` option to decide between them.
- * This error is never thrown, but is reported in {@link NodeState.networkError}.
+ * This error is reported in {@link NodeState.networkError}, and in the result of an affected push.
  */
 export class ShardMismatchError extends WakuLightError {
   override readonly name: string = 'ShardMismatchError'

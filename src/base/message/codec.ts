@@ -1,8 +1,14 @@
-import { DecryptionError, InvalidArgumentError } from '../../errors.ts'
-import { isPromise, whenReady } from '../lib/async/when-ready.ts'
+import {
+  DecryptionError,
+  hasErrorCode,
+  InvalidArgumentError,
+  InvalidMessageError
+} from '../../errors.ts'
+import { whenReady, withCatch } from '../lib/async/when-ready.ts'
 import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
-import { describeChanges, listChanges } from './json-changes.ts'
+import { withoutDroppedKeys } from './dropped-keys.ts'
+import { assertNoLoss, describeChanges, type Json, listChanges, toJson } from './json-changes.ts'
 import type { WakuMessage } from './message.ts'
 import { explainIssue, isSchema, parseWith, type StandardSchema } from './schema.ts'
 
@@ -95,11 +101,11 @@ export interface Codec<T, Input = T> {
 
 /**
  * Creates a codec that encodes data as JSON and validates it with a schema from zod, valibot,
- * arktype or another Standard Schema library. Senders pass the schema's input, which is sent
- * unchanged, and readers receive the schema's output. The schema may be asynchronous.
+ * arktype or another Standard Schema library. Senders pass the schema's input, and readers receive
+ * its output. Keys that the schema drops are not sent. The schema may be asynchronous.
  *
- * Your data is validated after it has been converted to JSON. If validation fails, the schema may
- * run again on your original data, to determine whether the conversion caused the failure.
+ * Your data is validated after it has been converted to JSON. The schema may run several times for
+ * one message, to find the keys that it drops or to explain a failure.
  *
  * @example
  * ```ts
@@ -120,14 +126,14 @@ export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, I
  *
  * @param isValid - checks that a value is a valid message for your app, since anyone can publish
  * anything on a topic. Even on the sender's side, it must accept the value after JSON conversion,
- * when a `Date` has become a string.
+ * when a `Date` has become a string. It returns a boolean, or a promise of one.
  *
  * @example
  * ```ts
  * const codec = json((value): value is Chat => typeof (value as Chat)?.text === 'string')
  * ```
  */
-export function json<T>(isValid?: (value: unknown) => boolean): Codec<T>
+export function json<T>(isValid?: (value: unknown) => boolean | PromiseLike<boolean>): Codec<T>
 export function json(check?: StandardSchema | Predicate): Codec<unknown> {
   const [schema, isValid] = isSchema(check) ? [check] : [undefined, check]
   if (isValid !== undefined && typeof isValid !== 'function') {
@@ -138,122 +144,130 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
   }
   return {
     encode(data, context) {
-      const write: Write = (onLost = warnAboutLost) => {
-        const written = toJson(data, onLost)
-        // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
-        assertDepth(written.slice(0, context?.maxPayloadBytes))
-        return written
-      }
-      if (isValid) {
-        return {
-          payload: encodeText(
-            writeIfAccepted(data, write, isValid) ?? checkJson(data, write, isValid)
-          )
-        }
-      }
-      const encoded = write()
-      // The schema sees what readers will see. It is also a copy, which the caller cannot change meanwhile.
-      const checked =
-        schema &&
-        parseWith(schema, JSON.parse(encoded), (path) => explainIssue(schema, data, encoded, path))
-      return whenReady(checked, () => ({ payload: encodeText(encoded) }))
+      const { encoded, losses } = isValid ? toConvertedJson(data, isValid) : toJson(data)
+      // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
+      assertDepth(encoded.slice(0, context?.maxPayloadBytes))
+      // A check sees what readers will see. That is also a copy, which the caller cannot change meanwhile.
+      const checked = schema
+        ? checkWithSchema(data, encoded, schema)
+        : isValid && checkWithFunction(data, encoded, isValid)
+      return whenReady(checked ?? encoded, (sent) => {
+        assertNoLoss(losses, sent)
+        return { payload: encodeText(sent) }
+      })
     },
     decode(message) {
       const encoded = decodeText(message)
-      assertDepth(encoded)
-      const data: unknown = JSON.parse(encoded)
-      assertValid(data, isValid)
-      return schema ? parseWith(schema, data) : { data }
+      return withCatch(() => {
+        assertDepth(encoded)
+        const data: unknown = JSON.parse(encoded)
+        return schema
+          ? parseWith(schema, data)
+          : whenReady(isValid && assertValid(data, isValid), () => ({ data }))
+      }, blameMessage)
     }
   }
 }
 
 type Predicate = (value: unknown) => unknown
 
-/** Returns the data as JSON, and reports the type of each value that gets lost. */
-type Write = (onLost?: (type: string) => void) => string
-
-/** The usual case: returns the JSON if no value is lost, and the function accepts what readers will see without changing it. */
-function writeIfAccepted(data: unknown, write: Write, isValid: Predicate): string | undefined {
-  try {
-    const lost = new Set<string>()
-    const encoded = write((type) => lost.add(type))
-    const copy: unknown = JSON.parse(encoded)
-    if (lost.size > 0 || !passes(copy, isValid) || JSON.stringify(copy) !== encoded) {
-      return undefined
-    }
-    if (!usesToJson(data)) {
-      return encoded
-    }
-    passes(data, isValid) // The function may convert a `Date` in its own way.
-    return JSON.stringify(data) === encoded ? encoded : undefined
-  } catch {
-    return undefined
-  }
-}
-
-/** Lets the function see the data before JSON too, since it may remove or convert fields, as those of Ajv can. Returns the JSON to send. */
-function checkJson(data: unknown, write: Write, isValid: Predicate): string {
-  const wasValid = passes(data, isValid)
-  const encoded = write()
-  const copy: unknown = JSON.parse(encoded)
-  try {
-    assertValid(copy, isValid)
-  } catch (error) {
-    const cause = wasValid && describeChanges(listChanges(data, encoded))
-    throw cause ? new InvalidArgumentError('data', `is not valid${cause}`) : error
-  }
-  if (wasValid) {
-    return encoded
-  }
-  // The function may have removed fields only now. Parsing alone rounds a raw number with many digits.
-  const checked = JSON.stringify(copy)
-  return checked === JSON.stringify(JSON.parse(encoded)) ? encoded : checked
-}
-
-function usesToJson(data: unknown): boolean {
-  let isUsed = false
-  JSON.stringify(data, function (this: Record<string, unknown>, key, value: unknown) {
-    isUsed ||= !Object.is(this[key], value)
-    return value
-  })
-  return isUsed
-}
-
-function passes(value: unknown, isValid: Predicate): boolean {
-  try {
-    assertValid(value, isValid)
-    return true
-  } catch {
-    return false
-  }
-}
-
-function assertValid(value: unknown, isValid: Predicate = () => true): void {
-  const result = isValid(value)
-  if (!result) {
-    throw new InvalidArgumentError('data', 'is not valid')
-  }
-  // A function such as zod's `parse` returns the data, which may have fields of these names.
-  const isReport = ['success', 'issues'].some(
-    (name) => name in Object(result) && !(name in Object(value))
+/** Returns the JSON to send. */
+function checkWithSchema(
+  data: unknown,
+  encoded: string,
+  schema: StandardSchema
+): string | Promise<string> {
+  const parsing = parseWith(schema, JSON.parse(encoded), (path) =>
+    explainIssue(schema, data, encoded, path)
   )
-  if (isReport || isPromise(result)) {
-    warnOnce(
-      'the validator passed to json() returned an object or a promise, so every message will be accepted; return a boolean, or pass the schema itself'
-    )
-    Promise.resolve(result).catch(() => {}) // A stranger's message must not end the process.
+  return whenReady(parsing, (output) => withoutDroppedKeys(schema, encoded, output.data)) as
+    | string
+    | Promise<string>
+}
+
+/** Returns the JSON to send. The function may remove or convert fields, as those of Ajv can. */
+function checkWithFunction(
+  data: unknown,
+  encoded: string,
+  isValid: Predicate
+): string | Promise<string> {
+  const copy: unknown = JSON.parse(encoded)
+  const checking = withCatch(
+    () => assertValid(copy, isValid),
+    (error) => {
+      const cause = describeChanges(listChanges(data, encoded))
+      throw cause && passes(data, isValid)
+        ? new InvalidArgumentError('data', `is not valid${cause}`)
+        : error
+    }
+  )
+  return whenReady(checking, () => {
+    const checked = JSON.stringify(copy)
+    // Parsing alone rounds a raw number with many digits.
+    return checked === encoded || checked === JSON.stringify(JSON.parse(encoded))
+      ? encoded
+      : checked
+  })
+}
+
+/** Lets the function convert or remove a value before JSON changes it. */
+function toConvertedJson(data: unknown, isValid: Predicate): Json {
+  const first = withCatch(
+    () => toJson(data),
+    () => undefined
+  )
+  if (first?.isChanged === false) {
+    return first
   }
+  passes(data, isValid)
+  return toJson(data)
+}
+
+/** Doesn't wait for an asynchronous function, whose answer counts as no. */
+function passes(value: unknown, isValid: Predicate): boolean {
+  return (
+    withCatch(
+      () => assertValid(value, isValid),
+      () => false
+    ) === undefined
+  )
+}
+
+function assertValid(value: unknown, isValid: Predicate): void | Promise<void> {
+  return whenReady(isValid(value), (result) => {
+    if (!result) {
+      throw new InvalidArgumentError('data', 'is not valid')
+    }
+    // A function such as zod's `parse` returns the data, which may have fields of these names.
+    const isReport = (name: string): boolean => name in Object(result) && !(name in Object(value))
+    if (
+      ['success', 'issues', 'valid'].some(isReport) ||
+      Reflect.get(Object(result) as object, 'error') instanceof Error
+    ) {
+      const problem = 'must return true or false, not a report; pass the schema itself to json()'
+      throw new InvalidArgumentError('isValid', problem)
+    }
+  })
+}
+
+/** Data that is invalid when it is read is not the fault of the reader's arguments. */
+function blameMessage(error: unknown): never {
+  const isData = hasErrorCode(error, 'ERR_INVALID_ARGUMENT') && error.parameter === 'data'
+  throw isData ? new InvalidMessageError(error.message, { cause: error }) : error
 }
 
 /**
  * Creates a codec that encodes text as UTF-8. Encoding throws an {@link InvalidArgumentError} for
- * an object that has no meaningful string representation, such as one that would become
- * `[object Object]`.
+ * anything but a string.
  */
 export function text(): Codec<string> {
   return {
-    encode: (data) => ({ payload: encodeText(toText(data)) }),
+    encode(data) {
+      if (typeof data !== 'string') {
+        throw new InvalidArgumentError('data', 'must be a string; use json() for other values')
+      }
+      return { payload: encodeText(data) }
+    },
     decode: (message) => ({ data: decodeText(message) })
   }
 }
@@ -278,46 +292,11 @@ export function bytes(): Codec<Uint8Array> {
 function decodeText({ payload, version }: WakuMessage): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(payload)
-  } catch (error) {
-    throw version === 1 ? new DecryptionError(IS_ENCRYPTED) : error
+  } catch (cause) {
+    throw version === 1
+      ? new DecryptionError(IS_ENCRYPTED)
+      : new InvalidMessageError('the payload is not UTF-8 text', { cause })
   }
-}
-
-function toText(data: unknown): string {
-  if (typeof data !== 'string') {
-    if (!('toString' in Object(data)) || String(data).includes('[object ')) {
-      throw new InvalidArgumentError('data', 'must be a string; use the json() codec for objects')
-    }
-    warnOnce(
-      `text() converted a value of type ${typeof data} to a string; use json() or bytes() instead`
-    )
-  }
-  return data as string // TextEncoder converts it
-}
-
-function toJson(data: unknown, onLost: (type: string) => void): string {
-  // Maps, sets, bytes, files and promises have a tag, and JSON turns them into plain objects, most of them empty.
-  const findLost = (_key: string, value?: { [Symbol.toStringTag]?: string } | null): unknown => {
-    const tag = typeof value === 'object' && value?.[Symbol.toStringTag]
-    if (tag) {
-      onLost(tag)
-    }
-    return value
-  }
-  let reason: string = typeof data
-  try {
-    const encoded: string | undefined = JSON.stringify(data, findLost)
-    if (encoded !== undefined) {
-      return encoded
-    }
-  } catch (error) {
-    reason = String(error)
-  }
-  throw new InvalidArgumentError('data', `cannot be serialised as JSON: ${reason}`)
-}
-
-function warnAboutLost(type: string): void {
-  warnOnce(`json() cannot preserve a value of type ${type}; convert it to an array or a string`)
 }
 
 /** Counts brackets, because parsing would already take the memory. */

@@ -1,4 +1,7 @@
-// Explains a refusal that JSON has caused. A check sees the data after JSON, so its own error is about a value that the sender never passed.
+// Finds and explains what JSON changes. A check sees the data after JSON, so its own error is about a value that the sender never passed.
+
+import { InvalidArgumentError } from '../../errors.ts'
+import { isDate, tagOf } from '../lib/checks.ts'
 
 /** A value that JSON does not keep. */
 export interface JsonChange {
@@ -8,6 +11,65 @@ export interface JsonChange {
 }
 
 type Fields = Record<string, unknown> | null | undefined
+
+/** The result of {@link toJson}. */
+export interface Json {
+  readonly encoded: string
+  /** The values that readers can't restore, such as a `Set` or `NaN`. */
+  readonly losses: readonly JsonChange[]
+  /** True if a value is lost, or a `toJSON` method has replaced one. */
+  readonly isChanged: boolean
+}
+
+/** @throws an {@link InvalidArgumentError} if JSON has no form for the data */
+export function toJson(data: unknown): Json {
+  const losses: JsonChange[] = []
+  const parents = new Map<unknown, readonly [unknown, string]>()
+  const toPath = (owner: unknown, key: string): string[] => {
+    const parent = parents.get(owner)
+    return parent ? [...toPath(...parent), key] : []
+  }
+  let isReplaced = false
+  function inspect(this: Record<string, unknown>, key: string, value: unknown): unknown {
+    const before = this[key]
+    isReplaced ||= before !== value
+    if (value === null ? isDate(before) : isLost(value)) {
+      const after = typeof value === 'object' ? value : null
+      losses.push({ path: toPath(this, key), before, after })
+    }
+    if (typeof value === 'object') {
+      parents.set(value, [this, key])
+    }
+    return value
+  }
+  let reason: string = typeof data
+  try {
+    const encoded: string | undefined = JSON.stringify(data, inspect)
+    if (encoded !== undefined) {
+      return { encoded, losses, isChanged: isReplaced || losses.length > 0 }
+    }
+  } catch (error) {
+    reason = String(error)
+  }
+  throw new InvalidArgumentError('data', `cannot be serialised as JSON: ${reason}`)
+}
+
+/** Maps, sets, bytes, files, errors and promises turn into plain objects, most of them empty. */
+function isLost(value: unknown): boolean {
+  return typeof value === 'number'
+    ? !Number.isFinite(value)
+    : typeof value === 'object' && !/ (Object|Array|String|Number|Boolean)]/.test(tagOf(value))
+}
+
+/** @throws an {@link InvalidArgumentError} if one of the losses is in the JSON to be sent */
+export function assertNoLoss(losses: readonly JsonChange[], encoded: string): void {
+  const sent: unknown = losses.length > 0 && JSON.parse(encoded)
+  const find = (owner: unknown, key: string): unknown => (owner as Fields)?.[key]
+  const text = describeChanges(losses.filter(({ path }) => path.reduce(find, sent) !== undefined))
+  if (text !== '') {
+    throw new InvalidArgumentError('data', `is not valid${text}`)
+  }
+}
 
 /** Lists the values that `encoded` has not kept. Lists none if the caller has changed the data since. */
 export function listChanges(data: unknown, encoded: string): JsonChange[] {
@@ -24,13 +86,14 @@ function compare(before: unknown, after: unknown, path: readonly string[]): Json
   if (typeof after !== 'object' || !after || hasToJson(before) || hasTag(before)) {
     return before === after && after !== undefined ? [] : change
   }
-  // An instance of a class loses its prototype. That of a plain object has no parent, in any realm.
-  const isPlain =
-    Array.isArray(before) ||
-    !Object.getPrototypeOf(Object.getPrototypeOf(before) ?? Object.prototype)
   return Object.keys({ ...from, ...to })
     .flatMap((key) => compare(from?.[key], to?.[key], [...path, key]))
-    .concat(isPlain ? [] : change)
+    .concat(Array.isArray(before) || isPlain(before) ? [] : change)
+}
+
+/** False for an instance of a class. The prototype of a plain object has no parent, in any realm. */
+export function isPlain(value: unknown): boolean {
+  return !Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype)
 }
 
 /** Returns the end of an error message. Names each kind of change once, since a list may hold thousands of dates. */

@@ -3,7 +3,7 @@ import { whenReady } from '../lib/async/when-ready.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertMethod, isBytes } from '../lib/checks.ts'
 import { type Codec, IS_ENCRYPTED } from './codec.ts'
-import { isProtobufjsType, toEncodable } from './protobufjs-values.ts'
+import { encodeWhole, isProtobufjsType } from './protobufjs-values.ts'
 
 /** The methods that a message type must have to be used with {@link protobuf}. */
 export interface ProtobufType<T, Input = T> {
@@ -40,8 +40,8 @@ export function protobuf<T = Record<string, any>, Input = T>(
  * If the type's `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with the original error as
  * its `cause`.
  *
- * With protobufjs, you can pass `bigint` values, and you can specify enum values by name. If you
- * put a `Date` in a field that can't hold one, sending throws `ERR_INVALID_ARGUMENT`.
+ * With protobufjs, you can pass `bigint` values, and you can specify enum values by name. Sending
+ * throws `ERR_INVALID_ARGUMENT` for an unknown field, or a value that doesn't fit its field.
  *
  * @throws an {@link InvalidArgumentError} if the type has no `encode` or `decode` method
  */
@@ -53,7 +53,7 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
     encode(data) {
       let payload: Uint8Array | undefined
       try {
-        const encoded = type.encode(isProtobufjsType(type) ? toEncodable(type, data) : data)
+        const encoded = isProtobufjsType(type) ? encodeWhole(type, data) : type.encode(data)
         payload = isBytes(encoded) ? encoded : encoded?.finish?.()
       } catch (cause) {
         throw new InvalidArgumentError('data', `cannot be encoded: ${String(cause)}`, { cause })

@@ -2,6 +2,8 @@
 // `fromObject` converts those, but spoils or refuses other values that `encode` gets right. So we
 // only ask it about one value at a time. Generated code has no other way to tell a field's type.
 
+import { assertKept } from './protobufjs-changes.ts'
+
 type Fields = Record<string, unknown>
 
 /** Returns what `fromObject` makes of a value in one place of the data. */
@@ -11,6 +13,8 @@ type Convert = (value: unknown) => unknown
 interface ProtobufjsType {
   fromObject(data: unknown): unknown
   encode(data: unknown): { finish(): Uint8Array }
+  decode(bytes: Uint8Array): unknown
+  toObject(message: unknown, options: object): unknown
   lookup(name: string): ProtobufjsType
 }
 
@@ -24,12 +28,15 @@ export function isProtobufjsType(type: object): type is ProtobufjsType {
 }
 
 /**
- * Replaces the values that the type's `encode` would lose. Does not change `data`.
+ * Encodes a message, after replacing the values that the type's `encode` would lose. Does not change `data`.
  *
- * @throws for an object that its field cannot hold
+ * @throws for a value that its field cannot hold
  */
-export function toEncodable(type: ProtobufjsType, data: unknown, path = 'data'): unknown {
-  return repair(data, (value) => type.fromObject(value), path)
+export function encodeWhole(type: ProtobufjsType, data: unknown, path = 'data'): Uint8Array {
+  const bytes = type.encode(repair(data, (value) => type.fromObject(value), path)).finish()
+  const decoded = type.decode(bytes)
+  assertKept(data, decoded, type.toObject(decoded, { enums: String, defaults: true }), path)
+  return bytes
 }
 
 function repair(given: unknown, convert: Convert, path: string): unknown {
@@ -55,20 +62,7 @@ function repair(given: unknown, convert: Convert, path: string): unknown {
 
 function repairObject(given: Fields, convert: Convert, path: string): unknown {
   const kind = Object.prototype.toString.call(given).slice(8, -1)
-  if (/^(Date|Map|Set|ArrayBuffer)$/.test(kind)) {
-    const converted = attempt(convert, given)
-    const isKept = converted === true || (kind === 'Date' && converted === Number(given))
-    if (!isKept && attempt(convert, 1) !== undefined) {
-      throw new TypeError(
-        `protobufjs would lose the ${kind} in ${path}; convert it to the field's type`
-      )
-    }
-    return given
-  }
   const empty = attempt(convert, kind.endsWith('Array') ? [] : {})
-  if (typeof empty === 'string') {
-    throw new TypeError(`${path} must be a string`)
-  }
   if (Array.isArray(empty) && /^(Big\w+)?Array$/.test(kind)) {
     const convertItem: Convert = (value) => (convert([value]) as unknown[])[0]
     const items = Array.from(given as unknown as unknown[])
@@ -84,7 +78,7 @@ function repairFields(given: Fields, convert: Convert, path: string): Fields {
     name !== undefined && !('type_url' in own) && (attempt(convert, { '@type': name }) as Fields)
   if (any && typeof any.type_url === 'string' && any.type_url !== '') {
     const type = (any.$type as ProtobufjsType).lookup(any.type_url.replace(/.*\//, ''))
-    return { type_url: any.type_url, value: type.encode(toEncodable(type, own, path)).finish() }
+    return { type_url: any.type_url, value: encodeWhole(type, own, path) }
   }
   const at =
     (key: string): Convert =>

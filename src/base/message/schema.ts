@@ -1,5 +1,5 @@
-import { InvalidArgumentError } from '../../errors.ts'
-import { isPromise, whenReady } from '../lib/async/when-ready.ts'
+import { InvalidArgumentError, type SchemaIssue } from '../../errors.ts'
+import { whenReady, withCatch } from '../lib/async/when-ready.ts'
 import { describeChanges, formatPath, listChanges } from './json-changes.ts'
 
 /**
@@ -19,14 +19,9 @@ export interface StandardSchema<Input = unknown, Output = Input> {
 }
 
 /** @inline */
-type SchemaResult<Output> =
+export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
-  | {
-      readonly issues: readonly {
-        readonly message: string
-        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
-      }[]
-    }
+  | { readonly issues: readonly SchemaIssue[] }
 
 /** A schema may be a function too, as those of arktype are. */
 export function isSchema(value: unknown): value is StandardSchema {
@@ -37,7 +32,7 @@ export function isSchema(value: unknown): value is StandardSchema {
  * Returns the output of a schema. That is a promise only if the schema is asynchronous.
  *
  * @param explain - returns what to add to the message about an issue at this path
- * @throws an {@link InvalidArgumentError} with the first issue
+ * @throws an {@link InvalidArgumentError} that names the first issue, and has all of them
  */
 export function parseWith(
   schema: StandardSchema,
@@ -51,7 +46,8 @@ export function parseWith(
     const { message = 'the schema gave no reason', path } = result.issues[0] ?? {}
     const keys = toKeys(path)
     return whenReady(explain?.(keys) ?? '', (cause) => {
-      throw new InvalidArgumentError('data', `is not valid${formatPath(keys)}: ${message}${cause}`)
+      const problem = `is not valid${formatPath(keys)}: ${message}${cause}`
+      throw Object.assign(new InvalidArgumentError('data', problem), { issues: [...result.issues] })
     }) as never
   })
 }
@@ -72,21 +68,17 @@ export function explainIssue(
   if (isNumber || changes.length === 0) {
     return describeChanges(related)
   }
-  try {
-    const text = whenReady(schema['~standard'].validate(data), ({ issues }) =>
-      issues?.some((issue) => isRelated(toKeys(issue.path)))
-        ? ''
-        : // A rule that compares fields may report its issue at another one.
-          describeChanges(issues || related.length > 0 ? related : changes)
-    )
-    return isPromise(text) ? text.catch(() => '') : text
-  } catch {
-    return ''
-  }
+  const describe = ({ issues }: SchemaResult<unknown>): string =>
+    issues?.some((issue) => isRelated(toKeys(issue.path)))
+      ? ''
+      : // A rule that compares fields may report its issue at another one.
+        describeChanges(issues || related.length > 0 ? related : changes)
+  return withCatch(
+    () => whenReady(schema['~standard'].validate(data), describe),
+    () => ''
+  )
 }
 
-function toKeys(
-  path: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
-): string[] {
+function toKeys(path: SchemaIssue['path']): string[] {
   return Array.from(path ?? [], (step) => String(typeof step === 'object' ? step.key : step))
 }

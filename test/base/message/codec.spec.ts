@@ -2,7 +2,6 @@ import { expect } from 'chai'
 import { encodeText } from '../../../src/base/lib/bytes.ts'
 import { type EncodedContent, json, text } from '../../../src/base/message/codec.ts'
 import { failureOf } from '../../helpers/collect.ts'
-import { warningsOf } from '../../helpers/warnings.ts'
 
 describe('json', () => {
   const decode = (encoded: string) =>
@@ -18,26 +17,39 @@ describe('json', () => {
     }
   })
 
-  it('warns about a function whose result lets all junk through, and stays synchronous', async () => {
-    const read = (isValid: (value: unknown) => unknown, encoded = '1') =>
-      warningsOf(() => {
-        const content = json(isValid as () => boolean).decode({
-          payload: encodeText(encoded),
-          contentTopic: 'a'
-        })
-        expect(content).to.deep.equal({ data: JSON.parse(encoded) })
+  it('waits for an asynchronous function, and refuses one that returns a report', async () => {
+    const read = async (isValid: (value: unknown) => unknown, encoded = '1') =>
+      await json(isValid as () => boolean).decode({
+        payload: encodeText(encoded),
+        contentTopic: 'a'
       })
-    for (const isValid of [
-      () => ({ success: false }),
-      () => ({ issues: [] }),
-      async () => false,
-      () => Promise.reject(new Error('no'))
+    const send = async (isValid: () => unknown) => await json(isValid as () => boolean).encode(1)
+    for (const report of [
+      { success: true },
+      { issues: [] },
+      { valid: false },
+      { error: new Error() }
     ]) {
-      expect(await read(isValid)).to.match(/every message will be accepted/)
+      for (const call of [send, read]) {
+        for (const isValid of [() => report, async () => report]) {
+          const error = await failureOf('ERR_INVALID_ARGUMENT', () => call(isValid))
+          expect(error.message).to.contain('pass the schema itself')
+        }
+      }
     }
-    expect(await read(() => true)).to.deep.equal([])
-    expect(await read((value) => value, '{"success":false}')).to.deep.equal([])
+    await failureOf('ERR_INVALID_MESSAGE', () => read(async () => false))
+    await failureOf('ERR_INVALID_ARGUMENT', () => send(async () => false))
+    expect(await read(async () => true)).to.deep.equal({ data: 1 })
+    expect(await send(async () => true)).to.deep.equal({ payload: encodeText('1') })
+    expect(await read((value) => value, '{"success":0}')).to.deep.equal({ data: { success: 0 } })
     await failureOf('ERR_INVALID_ARGUMENT', () => json({ type: 'object' } as never))
+  })
+
+  it('blames the message for what it cannot read', async () => {
+    for (const payload of [encodeText(nest(1_001)), Uint8Array.of(0xff), encodeText('1')]) {
+      const message = { payload, contentTopic: 'a' }
+      await failureOf('ERR_INVALID_MESSAGE', () => json(() => false).decode(message))
+    }
   })
 
   it('does not count brackets in text, or side by side', () => {
@@ -45,11 +57,18 @@ describe('json', () => {
     expect(decode(JSON.stringify(data))).to.deep.equal({ data })
   })
 
-  it('names data that JSON cannot hold', async () => {
+  it('refuses data that JSON cannot hold, and names its place', () => {
     expect(() => json().encode({ time: 1n })).to.throw('cannot be serialised as JSON')
-    const warnings = await warningsOf(() => json().encode([new Map(), new Date(), null]))
-    expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.contain('Map')
+    const objects = [new Map(), new Set(), new Blob([]), new Error(), /a/, new Uint8Array()]
+    for (const lost of [...objects, Promise.resolve(), new Date(NaN), NaN, Infinity]) {
+      for (const codec of [json(), json(() => true)]) {
+        for (const b of [[lost], { toJSON: () => [lost] }]) {
+          expect(() => codec.encode({ a: [new Date(), null], b }), lost.constructor.name)
+            .to.throw('at "b.0" into')
+            .that.includes({ code: 'ERR_INVALID_ARGUMENT' })
+        }
+      }
+    }
   })
 })
 
@@ -67,22 +86,18 @@ describe('json with a function', () => {
   }
 
   async function refusalOf(data: unknown, isValid: (value: Fields) => unknown): Promise<string> {
-    let message = ''
-    await warningsOf(async () => {
-      const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(data, isValid))
-      expect(error).to.include({ name: 'InvalidArgumentError', parameter: 'data' })
-      message = error.message
-    })
-    return message
+    const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(data, isValid))
+    expect(error).to.include({ name: 'InvalidArgumentError', parameter: 'data' })
+    return error.message
   }
 
-  it('sends what readers accept, and calls the function with what they will see, and again only for toJSON', () => {
-    for (const data of [{ due }, { a: undefined }, new Point(), { toJSON: () => [1] }, [NaN]]) {
+  it('sends what readers accept, and calls the function with what they will see, and with the data only for toJSON', () => {
+    for (const data of [{ due }, { a: undefined }, new Point(), { toJSON: () => [1] }]) {
       const seen: unknown[] = []
       const encoded = send(data, (value) => seen.push(value))
       expect(encoded).to.equal(JSON.stringify(data))
-      const again = 'due' in data || 'toJSON' in data ? [data] : []
-      expect(seen).to.deep.equal([JSON.parse(encoded), ...again])
+      const first = 'due' in data || 'toJSON' in data ? [data] : []
+      expect(seen).to.deep.equal([...first, JSON.parse(encoded)])
     }
     expect(send({ due }, (value) => typeof value['due'] === 'string')).to.contain('1970')
   })
@@ -109,7 +124,7 @@ describe('json with a function', () => {
     }
     expect(send({ due }, toNumber)).to.equal('{"due":0}')
     let calls = 0
-    expect(send({ due }, () => calls++ === 0)).to.contain('1970')
+    expect(send({ due }, () => calls++ > 0)).to.contain('1970')
   })
 
   it('keeps all digits of a raw number', function () {
@@ -161,25 +176,12 @@ describe('json with a function', () => {
     }
     expect(() => send({ due }, refuse)).to.throw(own)
   })
-
-  it('warns the sender about a result that lets junk through, and about a lost value', async () => {
-    const warnings = await warningsOf(() =>
-      send([new Set()], () => Promise.reject(new Error('no')))
-    )
-    expect(warnings.join()).to.contain('every message will be accepted').and.contain('type Set')
-  })
 })
 
 describe('text', () => {
-  it('refuses objects without a text form', () => {
-    for (const data of [{ text: 'hi' }, Object.create(null), [{}], Promise.resolve('hi')]) {
+  it('refuses anything but a string', () => {
+    for (const data of [{ text: 'hi' }, Object.create(null), ['a'], 42, null, undefined]) {
       expect(() => text().encode(data as string)).to.throw('json()')
     }
-  })
-
-  it('sends a number as text, with a warning', async () => {
-    const send = () =>
-      expect(text().encode(42 as never)).to.deep.equal({ payload: encodeText('42') })
-    expect(await warningsOf(send)).to.have.length(1)
   })
 })

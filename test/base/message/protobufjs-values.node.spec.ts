@@ -3,7 +3,8 @@ import protobufjs from 'protobufjs'
 import { type Codec, protobuf } from 'waku-light'
 import { readRecipe, run } from '../../samples/recipes.ts'
 
-const { root } = protobufjs.parse(`syntax = "proto3";
+const { root } = protobufjs.parse(
+  `syntax = "proto3";
   package google.protobuf;
   enum Colour { NONE = 0; RED = 1; }
   message Any { string type_url = 1; bytes value = 2; }
@@ -13,8 +14,11 @@ const { root } = protobufjs.parse(`syntax = "proto3";
     string text = 6; bytes raw = 7; Colour colour = 8; All child = 9; Timestamp at = 10;
     repeated fixed64 bigs = 11; repeated Colour colours = 12; repeated float reals = 13;
     map<string, All> named = 14; optional int64 maybe = 15; Any any = 16;
-    map<string, Colour> tints = 17;
-  }`)
+    map<string, Colour> tints = 17; map<int64, string> numbered = 18; map<string, int32> counts = 19; map<int32, bool> flags = 22;
+    oneof choice { string first = 20; string second = 21; }
+  }`,
+  { keepCase: true }
+)
 const All = root.lookupType('All')
 // Like the class that pbjs generates, the constructor of a type does not list its fields.
 const TYPES = { 'built at run time': All, generated: All.ctor as unknown as protobufjs.Type }
@@ -96,17 +100,15 @@ for (const [name, type] of Object.entries(TYPES)) {
     })
 
     it('keeps the bytes of all that `encode` gets right', async () => {
-      const circular: Record<string, unknown> = { text: 'a' }
-      circular.parent = circular
       for (const given of [
         { big: '18', small: '-3', real: '1.5', colour: '1', colours: [7], raw: 'AQI=' },
         { big: new protobufjs.util.Long(9, 1, true), signed: { low: 1, high: 1 }, colour: 9 },
-        { real: date, flag: date, text: '', small: 0, child: null, raw: Uint8Array.of(1, 2) },
+        { real: date, flag: 1, text: '', small: 0, child: null, raw: Uint8Array.of(1, 2) },
         { reals: Float32Array.of(1, 2), bigs: Uint8Array.of(3), raw: [1, 2] },
-        { unknown: date, amount: 10n ** 30n, other: new Map(), small: 1 },
+        { unknown: undefined, reals: [0.1], real: NaN, big: 1e18, text: 'cut \ud83d', raw: '' },
+        { numbered: { 5: 'a', '-1': 'b' }, counts: { low: 1, high: 2 }, first: 'a' },
         All.decode(All.encode({ big: 1, child: { text: 'a' } }).finish()),
-        { raw: '-_--AQID', child: { raw: 'AQID\n', child: { raw: 'ab_c' } }, bigs: false },
-        circular
+        { raw: '-_--AQID', child: { raw: 'AQID\n', child: { raw: 'ab_c' } }, bigs: false }
       ]) {
         for (const place of PLACES) {
           expect(await encode(codec, place(given))).to.deep.equal(bytesOf(place(given)))
@@ -129,7 +131,21 @@ for (const [name, type] of Object.entries(TYPES)) {
         ...['big', 'small', 'colour', 'at', 'maybe', 'raw', 'text'].map((key) => ({ [key]: date })),
         ...[{ bigs: [date] }, { text: {} }, { text: ['a'] }, { small: 1n }, { colour: 1n }],
         ...[{ any: { '@type': 'google.protobuf.All', big: date } }, { tints: { a: date } }],
-        ...[{ named: new Map([['a', {}]]) }, { raw: new ArrayBuffer(1) }, { bigs: new Set([1]) }]
+        ...[{ named: new Map([['a', {}]]) }, { raw: new ArrayBuffer(1) }, { bigs: new Set([1]) }],
+        ...[{ small: 2 ** 31 }, { big: -1 }, { big: 2n ** 64n }, { small: 1.5 }, { signed: 0.5 }],
+        ...[{ txet: 'a' }, { small: 'abc' }, { real: 'abc' }, { colour: 'PINK' }, { child: 'a' }],
+        ...[
+          { colours: ['PINK'] },
+          { flag: 'false' },
+          { reals: [1e40] },
+          { raw: [256] },
+          { raw: 'hello' },
+          { flag: date },
+          { small: '' },
+          { flags: { 4294967297: true } },
+          { numbered: { abcdefgh: 'a' } },
+          { bigs: '12' }
+        ]
       ]) {
         for (const place of PLACES) {
           expect(() => codec.encode(place(given)), Object.keys(given)[0])

@@ -4,7 +4,6 @@ import * as v from 'valibot'
 import { json, type StandardSchema } from 'waku-light/message'
 import { z } from 'zod'
 import { failureOf, messageAt } from '../../helpers/collect.ts'
-import { warningsOf } from '../../helpers/warnings.ts'
 
 const toNumber = async (text: string) => Number(text)
 
@@ -17,24 +16,33 @@ describe('json with a schema', () => {
     'async valibot': json(v.objectAsync({ n: v.pipeAsync(v.string(), v.transformAsync(toNumber)) }))
   })) {
     it(`sends the input as it was at the call, reads the output, and names a wrong field: ${name}`, async () => {
-      const data = { n: '1', unknown: true }
+      const data = { n: '1' }
       const encoding = codec.encode(data)
       data.n = '2'
       expect(encoding instanceof Promise).to.equal(name.startsWith('async'))
-      expect(new TextDecoder().decode((await encoding).payload)).to.equal(
-        '{"n":"1","unknown":true}'
-      )
+      expect(new TextDecoder().decode((await encoding).payload)).to.equal('{"n":"1"}')
       expect(await codec.decode(messageAt(1n, '{"n":"1"}'))).to.deep.equal({ data: { n: 1 } })
-      for (const run of [
-        () => codec.encode({ n: 1 as never }),
-        () => codec.decode(messageAt(1n, '{"n":1}'))
-      ]) {
-        expect((await failureOf('ERR_INVALID_ARGUMENT', run)).message).to.contain(
-          'not valid at "n": '
-        )
+      for (const [code, run] of [
+        ['ERR_INVALID_ARGUMENT', () => codec.encode({ n: 1 as never })],
+        ['ERR_INVALID_MESSAGE', () => codec.decode(messageAt(1n, '{"n":1}'))]
+      ] as const) {
+        expect((await failureOf(code, run)).message).to.contain('not valid at "n": ')
       }
     })
   }
+
+  it('gives a form all the issues', async () => {
+    for (const schema of [
+      z.object({ nick: z.string(), age: z.number() }),
+      v.object({ nick: v.string(), age: v.number() }),
+      type({ nick: 'string', age: 'number' })
+    ]) {
+      const send = () => json(schema as StandardSchema).encode({ nick: 1, age: NaN })
+      const { issues = [] } = await failureOf('ERR_INVALID_ARGUMENT', send)
+      const keys = issues.map(({ path }) => Object(path?.[0]).key ?? path?.[0])
+      expect(keys).to.have.members(['nick', 'age'])
+    }
+  })
 
   it('refuses to send what no reader would accept', async () => {
     await failureOf('ERR_INVALID_ARGUMENT', () => json(z.date()).encode(new Date()))
@@ -42,17 +50,157 @@ describe('json with a schema', () => {
   })
 })
 
+describe('json with a schema that drops keys', () => {
+  const token = 'secret'
+  const user = z.object({ nick: z.string().optional() })
+  const renamed = user.transform(({ nick }) => ({ name: nick ?? 'anonymous' }))
+  const ada = { nick: 'Ada' }
+  const spread = { ...ada, token }
+  class Name {
+    readonly #text: unknown
+    constructor(text: unknown) {
+      this.#text = text
+    }
+    get text() {
+      return this.#text
+    }
+  }
+
+  /** Each schema, the data that is passed, and the data that has to be sent. */
+  const SCHEMAS: Record<string, readonly [StandardSchema, unknown, unknown]> = {
+    zod: [user, spread, ada],
+    valibot: [v.object({ nick: v.string() }), spread, ada],
+    arktype: [type({ nick: 'string', '+': 'delete' }), spread, ada],
+    async: [user.refine(async () => true), spread, ada],
+    'no keys at all': [z.object({}), spread, {}],
+    'a lost value': [user, { ...ada, roles: new Set([token]) }, ada],
+    'a key named __proto__': [user, { ...ada, ['__proto__']: token }, ada],
+    'a renamed, optional key': [renamed, spread, ada],
+    'a renamed parent': [
+      z.object({ user }).transform((post) => ({ author: post.user })),
+      { user: spread },
+      { user: ada }
+    ],
+    'a renaming preprocess': [
+      z.preprocess(
+        (post: typeof ada) => ({ ...post, name: post.nick.trim() }),
+        z.object({ name: z.string() })
+      ),
+      spread,
+      ada
+    ],
+    'a renaming morph of arktype': [
+      type({ nick: 'string', '+': 'delete' }).pipe(({ nick }) => ({ name: nick })),
+      spread,
+      ada
+    ],
+    'a union': [z.union([z.object({ token: z.number() }), user]), spread, ada],
+    'a random default': [user.extend({ id: z.number().default(Math.random) }), spread, ada],
+    'a union with a random default': [
+      z.union([z.strictObject({}), user.extend({ id: z.number().default(Math.random) })]),
+      spread,
+      ada
+    ],
+    'a renamed key that equals its default': [
+      user.transform(({ nick = 'Ada' }) => ({ name: nick })),
+      spread,
+      ada
+    ],
+    'a preprocess that gets many keys': [
+      z.preprocess(
+        (post: typeof ada) => ({ ...post, name: post.nick }),
+        z.object({ name: z.string() })
+      ),
+      { ...Object.fromEntries(Array.from({ length: 200 }, (_, index) => [index, token])), ...ada },
+      ada
+    ],
+    'a class that keeps the whole value': [
+      z.custom((value) => Object(value).nick).transform((value) => new Name(value)),
+      spread,
+      spread
+    ],
+    'a union that makes a class': [
+      z.union([z.strictObject({}), user.transform(({ nick }) => new Name(nick))]),
+      spread,
+      ada
+    ],
+    'a key that the output has too': [
+      user.transform((post) => ({ ...post, token: 1 })),
+      spread,
+      ada
+    ],
+    'a private field': [user.transform(({ nick }) => new Name(nick)), spread, ada],
+    'a Map': [
+      z.record(z.string(), user).transform((all) => new Map(Object.entries(all))),
+      { a: spread },
+      { a: ada }
+    ],
+    'a Date': [
+      user.extend({ at: z.coerce.date() }),
+      { at: new Date(0), token },
+      { at: new Date(0) }
+    ],
+    'a loose part of arktype': [
+      type({ user: { nick: 'string' }, n: 'string.numeric.parse', '+': 'delete' }),
+      { user: spread, n: '1', token },
+      { user: spread, n: '1' }
+    ],
+    'loose zod': [z.looseObject({}), spread, spread],
+    'loose arktype': [type({ nick: 'string' }), spread, spread],
+    'a renamed value of any type': [
+      z.object({ meta: z.any().refine(({ nick }) => nick) }).transform(({ meta }) => [meta]),
+      { meta: spread },
+      { meta: spread }
+    ]
+  }
+
+  async function send(schema: StandardSchema, data: unknown): Promise<string> {
+    return new TextDecoder().decode((await json(schema).encode(data)).payload)
+  }
+
+  for (const [name, [schema, data, sent]] of Object.entries(SCHEMAS)) {
+    it(`sends only what readers need, at any depth: ${name}`, async () => {
+      expect(await send(schema, data)).to.equal(JSON.stringify(sent))
+      const each = { '~standard': { ...schema['~standard'], validate: validateEach(schema) } }
+      expect(await send(each, [data, data])).to.equal(JSON.stringify([sent, sent]))
+    })
+  }
+
+  function validateEach(schema: StandardSchema) {
+    return async (list: unknown) => {
+      const results = await Promise.all(
+        (list as unknown[]).map(async (one) => await schema['~standard'].validate(one))
+      )
+      return (
+        results.find(({ issues }) => issues) ?? { value: results.map((one) => Object(one).value) }
+      )
+    }
+  }
+
+  it('stays synchronous, and runs the schema only a few times for a long list or a dictionary', () => {
+    const many = Array.from({ length: 1_000 }, (_, index) => [`id${index}`, spread] as const)
+    for (const [schema, data] of [
+      [z.array(renamed), many.map(() => spread)],
+      [z.record(z.string(), renamed).transform(Object.values), Object.fromEntries(many)]
+    ] as const) {
+      let runs = 0
+      const counted = z.preprocess((value) => (runs++, value), schema)
+      const { payload } = json(counted as StandardSchema).encode(data) as { payload: Uint8Array }
+      expect(new TextDecoder().decode(payload).match(/Ada|secret/g)).to.deep.equal(
+        many.map(() => 'Ada')
+      )
+      expect(runs).to.be.at.most(4)
+    }
+  })
+})
+
 describe('json with a schema, for values that JSON changes', () => {
   const due = new Date(0)
 
   async function refusalOf(schema: StandardSchema, data: unknown): Promise<string> {
-    let message = ''
-    await warningsOf(async () => {
-      const error = await failureOf('ERR_INVALID_ARGUMENT', () => json(schema).encode(data))
-      expect(error).to.include({ name: 'InvalidArgumentError', parameter: 'data' })
-      message = error.message
-    })
-    return message
+    const error = await failureOf('ERR_INVALID_ARGUMENT', () => json(schema).encode(data))
+    expect(error).to.include({ name: 'InvalidArgumentError', parameter: 'data' })
+    return error.message
   }
 
   for (const [name, schema] of Object.entries({

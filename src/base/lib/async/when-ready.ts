@@ -10,3 +10,16 @@ export function whenReady<T, Result>(
 ): Result | Promise<Result> {
   return isPromise(value) ? Promise.resolve(value).then(use) : use(value)
 }
+
+/** Like `try` and `catch`, for a task that may return a promise. Returns a promise only if the task does. */
+export function withCatch<T, Fallback>(
+  task: () => T,
+  recover: (error: unknown) => Fallback
+): T | Fallback {
+  try {
+    const result = task()
+    return isPromise(result) ? (Promise.resolve(result).catch(recover) as T) : result
+  } catch (error) {
+    return recover(error)
+  }
+}

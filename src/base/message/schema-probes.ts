@@ -1,0 +1,88 @@
+// Two ways to see what a schema does with its input.
+
+import { isPlain } from './json-changes.ts'
+import type { SchemaResult } from './schema.ts'
+
+/** Data that records which of its keys a schema reads. */
+export interface Watched {
+  readonly value: unknown
+  /** Deletes the other keys from the data. Returns false instead if the schema has failed, or has tried to change the data. */
+  removeUnread(result: SchemaResult<unknown> | undefined): boolean
+}
+
+export function watchReads(data: unknown): Watched {
+  /** Null for an object whose keys were listed. */
+  const reads = new Map<object, Set<PropertyKey> | null>()
+  let isChanged = false
+  const read = (owner: object, key: PropertyKey): object => {
+    const keys = Array.isArray(owner) ? null : reads.get(owner)
+    if (keys === undefined) {
+      reads.set(owner, new Set<PropertyKey>().add(key))
+    }
+    keys?.add(key)
+    return owner
+  }
+  const handler: ProxyHandler<object> = {
+    get: (owner, key) => watch(Reflect.get(read(owner, key), key)),
+    has: (owner, key) => key in read(owner, key),
+    ownKeys: (owner) => reads.set(owner, null) && Reflect.ownKeys(owner),
+    getOwnPropertyDescriptor(owner, key) {
+      const member = Reflect.getOwnPropertyDescriptor(read(owner, key), key)
+      return member && { ...member, value: watch(member.value) }
+    },
+    defineProperty: () => (isChanged = true),
+    deleteProperty: () => (isChanged = true)
+  }
+  const watch = (value: unknown): unknown =>
+    typeof value === 'object' && value !== null ? new Proxy(value, handler) : value
+  return {
+    value: watch(data),
+    removeUnread(result) {
+      if (result === undefined || result.issues || isChanged) {
+        return false
+      }
+      listLeaves(result.value) // Reads what the schema has passed on as it is.
+      for (const [owner, keys] of reads) {
+        const unread = keys ? Object.keys(owner).filter((key) => !keys.has(key)) : []
+        unread.forEach((key) => Reflect.deleteProperty(owner, key))
+      }
+      return true
+    }
+  }
+}
+
+/** Lists the keys and values of an output. Returns undefined if it has a function, or an instance that shows no field. */
+export function listLeaves(output: unknown): unknown[] | undefined {
+  const leaves: unknown[] = []
+  let isOpaque = false
+  const add = (value: unknown): void => {
+    if (typeof value !== 'object' || value === null) {
+      isOpaque ||= typeof value === 'function'
+      leaves.push(value)
+    } else if (Symbol.iterator in value) {
+      Array.from(value as Iterable<unknown>, add)
+    } else if (isPlain(value)) {
+      for (const key of Object.keys(value)) {
+        leaves.push(key)
+        add(Reflect.get(value, key))
+      }
+    } else if ('toJSON' in value) {
+      leaves.push(JSON.stringify(value))
+    } else {
+      const names = [
+        ...Object.keys(value),
+        ...Object.getOwnPropertyNames(Object.getPrototypeOf(value))
+      ]
+      const members = names.map((name): unknown => Reflect.get(value, name))
+      const shown = members.filter((member) => typeof member !== 'function')
+      isOpaque ||= shown.length === 0
+      add(shown)
+    }
+  }
+  try {
+    add(output)
+  } catch {
+    return undefined // It is circular, or a getter has thrown.
+  }
+  return isOpaque ? undefined : leaves
+}
