@@ -59,7 +59,13 @@ const crate = await measure(
 await native.close()
 
 const [app, chain] = await Promise.all([installApp(), Chain.start()])
-const settings = { ...KEYSTORE, rpcUrl: chain.url, epochSeconds: 1, lazy: true }
+const settings = {
+  ...KEYSTORE,
+  rpcUrl: chain.url,
+  epochSeconds: 1,
+  lazy: true,
+  messageIds: 'all' as const
+}
 // The packed package, since Node loads a compiler to run a worker from TypeScript.
 const { createProver } = (await import(
   join(app.folder, 'node_modules/waku-light-rln/dist/index.js')

@@ -46,10 +46,8 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
     epochSeconds = 600,
     signal = new AbortController().signal
   } = options
-  const messageIds = options.messageIds && {
-    first: options.messageIds.first,
-    last: options.messageIds.last
-  }
+  const range = options.messageIds
+  const messageIds = range === 'all' ? undefined : { first: range.first, last: range.last }
   const rpcUrl = String(options.rpcUrl)
   const folder = toUrl(String(options.files))
   folder.pathname = folder.pathname.replace(/\/?$/, '/')

@@ -41,11 +41,12 @@ export interface ProverOptions {
   readonly treeIndex?: number | undefined
   /**
    * The range of RLN message ids that this device may use. Each proof uses one id, and a member may
-   * use each id only once per epoch. Defaults to all the ids that the membership allows.
+   * use each id only once per epoch. Pass `'all'` only if the keystore is used nowhere else.
    *
-   * **Devices and origins that share a keystore must use ranges that don't overlap.**
+   * **Devices and origins that share a keystore must use ranges that don't overlap.** Otherwise
+   * their messages reveal the member's secret.
    */
-  readonly messageIds?: MessageIdRange | undefined
+  readonly messageIds: MessageIdRange | 'all'
   /** The length of the network's epoch, in seconds. @default 600 */
   readonly epochSeconds?: number | undefined
   /**
@@ -79,7 +80,7 @@ const isCount = (value: unknown): value is number =>
 const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null
 
-const REQUIRED = ['keystore', 'password', 'files']
+const REQUIRED = ['keystore', 'password', 'files', 'messageIds']
 const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
   keystore: [(value) => isText(value) || isObject(value), 'the contents of a keystore file'],
   password: [(value) => typeof value === 'string', 'a string'],
@@ -95,11 +96,12 @@ const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
   treeIndex: [isCount, 'a non-negative integer'],
   messageIds: [
     (value) =>
-      isObject(value) &&
-      isCount(value['first']) &&
-      isCount(value['last']) &&
-      value['first'] <= value['last'],
-    '{ first, last }, where both are integers and 0 <= first <= last'
+      value === 'all' ||
+      (isObject(value) &&
+        isCount(value['first']) &&
+        isCount(value['last']) &&
+        value['first'] <= value['last']),
+    "'all' if the keystore is used only here, or else a range { first, last } of integers, with 0 <= first <= last, that no other device uses"
   ],
   epochSeconds: [
     (value) => isCount(value) && value > 0 && value <= 86_400,
@@ -115,7 +117,7 @@ const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
   signal: [(value) => isObject(value) && 'aborted' in value, 'an AbortSignal']
 }
 
-/** Refuses unknown options too: a mistyped `messageIds` would cost the secret. */
+/** Refuses unknown options too: a mistyped `counterFile` could cost the secret. */
 export function assertOptions(options: unknown): void {
   assertArgument(isObject(options), 'options must be an object')
   for (const name of Object.keys(options)) {

@@ -27,6 +27,7 @@ describe('createProver in Node', () => {
     folder = await mkdtemp(join(tmpdir(), 'rln-'))
     options = {
       ...KEYSTORE,
+      messageIds: 'all',
       rpcUrl: chain.url,
       files: folder,
       counterFile: join(folder, 'counters')
@@ -44,7 +45,7 @@ describe('createProver in Node', () => {
       files: 'http://',
       counterFile: '~/counters'
     }
-    for (const [name, value] of Object.entries(wrong)) {
+    for (const [name, value] of [...Object.entries(wrong), ['messageIds', undefined] as const]) {
       expect(
         (await expectCode(createProver({ ...options, [name]: value }), 'ERR_RLN_ARGUMENT')).message
       ).to.include(name)

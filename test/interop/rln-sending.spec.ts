@@ -34,6 +34,7 @@ describe('sending with rate limit proofs', () => {
   const open = (options: object = {}): Promise<Prover> =>
     createProver({
       ...KEYSTORE,
+      messageIds: 'all',
       rpcUrl: chain.url,
       files: folder,
       counterFile: join(folder, 'counters'),

@@ -46,7 +46,7 @@ describe('rate limit proofs and the crate rln', () => {
       () => chain.close(),
       () => network.reference.stop()
     )
-    return { ...KEYSTORE, rpcUrl: chain.url, epochSeconds }
+    return { ...KEYSTORE, rpcUrl: chain.url, epochSeconds, messageIds: 'all' }
   }
 
   before(async () => {

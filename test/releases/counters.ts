@@ -16,7 +16,7 @@ export async function readQuotas(
   counterFile?: string
 ): Promise<object[]> {
   const quotas = []
-  for (const messageIds of [undefined, { first: 10, last: 14 }]) {
+  for (const messageIds of ['all', { first: 10, last: 14 }] as const) {
     const options = { keystore, password, membership, messageIds, counterFile }
     const proof = await createProver({ ...options, files: 'unused', lazy: true })
     quotas.push({ first: await proof.quota(firstEpochMs), last: await proof.quota(lastEpochMs) })

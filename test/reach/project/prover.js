@@ -9,6 +9,7 @@ const proof = await createProver({
   keystore,
   password,
   membership,
+  messageIds: 'all',
   files: 'out/missing',
   counterFile: 'out/counters',
   lazy: true
