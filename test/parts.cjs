@@ -60,10 +60,10 @@ exports.PARTS = [
     name: 'outbox',
     paths: ['test/extras/outbox/'],
     quick: [
-      'deprecated',
       'indexed-db',
       'input',
       'light-push',
+      'migrate-entry',
       'no-locks',
       'outbox',
       'storage',

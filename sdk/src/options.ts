@@ -84,6 +84,8 @@ export function toSettings(
     node: {
       network: used,
       serviceNodes: isReplaced ? (serviceNodes ?? []) : [...bootstrapPeers, ...storePeers],
+      // `defaultBootstrap` asks for discovery, unless `setBootstrap` has named nodes instead.
+      discover: !(isReplaced && serviceNodes),
       // Only addresses that strangers list are suspect.
       allowPrivateAddresses:
         libp2p?.filterMultiaddrs === false || (!used.discovery && peerDiscovery.length === 0),

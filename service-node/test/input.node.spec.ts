@@ -35,7 +35,7 @@ describe('input as people type it', () => {
     'a URL without its scheme': [{ database: DATABASE.slice(11) }, 'postgres://user'],
     'a slash in the password': [{ database: DATABASE.replace('hun', '1/hun') }, '%2F'],
     'an empty key file name': [{ keyFile: ' ' }, 'keyFile is empty'],
-    'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'Infinity to keep'],
+    'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'To keep everything'],
     'a timeout that would fire at once': [{ requestTimeoutMs: 2 ** 31 }, '24 days'],
     'a subnet without its length': [
       { trustedProxies: ['10.0.0.0/'] },
@@ -154,31 +154,54 @@ describe('input as people type it', () => {
     }
   })
 
-  it('warns once about an unknown option, with the right name', async () => {
-    const options = { networkConfig: {}, databaseUrl: DATABASE, retention: { maxAge: 1 } } as object
-    const warnings = await warningsOf(() => [options, options, DEFAULT_OPTIONS].map(resolveOptions))
-    expect(warnings.map((text) => text.split('Did you mean ')[1])).to.deep.equal([
-      'clusterId, with shards or shardCount?',
-      'database?',
-      'retention.maxAgeMs?'
-    ])
+  it('refuses an option that would be ignored or misread, and names the cure', () => {
+    for (const [options, cure] of [
+      [{ networkConfig: {} }, 'use clusterId, with shards or shardCount'],
+      [{ authorise: () => false }, 'use authorize instead'],
+      [{ databaseUrl: DATABASE }, 'use database instead'],
+      [{ retention: { maxAge: 1 } }, /^retention.maxAge is not a known option.*maxAgeMs/],
+      [{ rateLimits: { store: { perPeer: 5 } } }, 'rateLimits.store.perPeer must be { count'],
+      [{ retention: { maxCount: 0 } }, 'To keep everything'],
+      [{ standalone: 'false' }, 'true or false'],
+      [{ sync: 'false' }, 'true, false or'],
+      [{ admin: { port: 0, host: ' ' } }, 'admin.host is empty'],
+      [{ database: '$DATABASE' }, 'unexpanded environment variable'],
+      [{ keyFile: 'ab'.repeat(32) }, 'or a private key'],
+      [{ peers: [A, 'node2.example'] }, 'peers contains an invalid address'],
+      [{ peers: [''] }, 'peers is empty'],
+      [{ peers: [`${A} # first, ${B} # second`] }, 'Put comments on a separate line']
+    ] as const) {
+      expect(() => resolveOptions(options as object))
+        .to.throw(cure as string)
+        .that.includes({ code: 'ERR_INVALID_ARGUMENT' })
+    }
+    expect(resolveOptions({ ...DEFAULT_OPTIONS, unset: undefined } as object)).to.include({
+      clusterId: DEFAULT_OPTIONS.clusterId
+    })
+  })
+
+  it('goes on using a file that is named after a variable', () => {
+    const folder = process.cwd()
+    process.chdir(resources.directory())
+    try {
+      writeFileSync('undefined', '')
+      expect(resolveOptions({ database: 'undefined' })).to.include({ database: 'undefined' })
+    } finally {
+      process.chdir(folder)
+    }
   })
 
   for (const [flag, value, expected] of [
-    ['application', 'my-app', { applications: ['my-app', '#', 'checked'] }],
+    ['application', 'my-app', { applications: ['my-app'] }],
     ['origin', 'https://a.example', { origins: ['https://a.example'] }],
     ['trusted-proxy', '127.0.0.1', { trustedProxies: ['127.0.0.1'] }],
     ['listen', A, { listen: [A] }],
     ['peer', B, { peers: [B] }]
   ] as const) {
-    it(`warns about a comment in --${flag}, and starts`, async () => {
-      const warnings = await warningsOf(() => {
-        const command = parseCommand([`--${flag}`, `${value} # checked`])
-        expect(command.kind === 'run' && resolveOptions(command.options)).to.deep.include(expected)
-        resolveOptions({ applications: ['c#, #1'] })
-      })
-      expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include(`'${value} # checked'`)
+    it(`ignores a comment at the end of --${flag}`, () => {
+      const command = parseCommand([`--${flag}`, `${value} # checked`])
+      expect(command.kind === 'run' && resolveOptions(command.options)).to.deep.include(expected)
+      expect(resolveOptions({ applications: ['c#, #1'] }).applications).to.deep.equal(['c#', '#1'])
     })
   }
 
@@ -192,11 +215,6 @@ describe('input as people type it', () => {
     expect(warnings).to.deep.equal([])
   })
 
-  it('keeps the addresses after a # in the option peers', async () => {
-    const peers = [`${A} # first, ${B} # second`]
-    await warningsOf(() => expect(resolveOptions({ peers }).peers).to.include.members([A, B]))
-  })
-
   it('goes on using a file that has a line end in its name', async function () {
     if (process.platform === 'win32') {
       this.skip()
@@ -208,7 +226,7 @@ describe('input as people type it', () => {
     ).to.have.length(1)
   })
 
-  it('refuses a retention of 0 if there are messages, and keeps them with an unlimited one [slow]', async () => {
+  it('refuses a retention of 0, and keeps the messages with an unlimited one [slow]', async () => {
     const database = `${resources.directory()}/a.db`
     const first = await resources.node({ database, standalone: true, now: () => 1n, resume: false })
     await push(await resources.client(), first.multiaddrs[0], encodeMessage({ timestamp: 1n }))
@@ -216,7 +234,7 @@ describe('input as people type it', () => {
     for (const flag of ['--retention-hours', '--retention-count']) {
       const { code, stderr } = await runCli(['--database', database, flag, '0'])
       expect(code).to.equal(2)
-      expect(stderr).to.include(`${flag} is 0, which would delete`).and.include(`${flag} unlimited`)
+      expect(stderr).to.include(`${flag} must be a positive number`).and.include('unlimited')
     }
     const command = parseCommand(['--retention-hours=unlimited', '--retention-count=unlimited'])
     const { retention } = command.kind === 'run' ? command.options : {}

@@ -158,9 +158,8 @@ describe('PostgreSQL as it is deployed [slow]', () => {
     expect(await run('SELECT timestamp FROM messages')).to.deep.equal([{ timestamp: '1' }])
   })
 
-  it('refuses a retention of 0, and applies a lower one in several statements', async () => {
+  it('applies a lower retention in several statements', async () => {
     await (await open()).insertAll(Array.from({ length: 2_100 }, () => row()))
-    expect((await failureOf(open(database, { maxAgeMs: 0 }))).message).to.include('keep everything')
     expect((await open(database, { maxCount: 3 })).count).to.equal(3)
   })
 

@@ -4,8 +4,8 @@ import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-pu
 import { text } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import type { ServiceNode, Validate } from 'waku-light-service-node'
+import { unlessUnsent } from '../../test/helpers/collect.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
-import { warningsOf } from '../../test/helpers/warnings.ts'
 import { failureOf } from './helpers/failure.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
 import { recordLog } from './helpers/log.ts'
@@ -77,7 +77,7 @@ describe('the option validate', () => {
   it("does not hold up a channel's other messages [slow]", async () => {
     const { node } = await start(isNoSpam)
     const chat = await openChannel(CONTENT_TOPIC, { codec: text(), connect: () => connect(node) })
-    resources.add(() => warningsOf(() => chat.close())) // It warns about the failed message.
+    resources.add(() => chat.close().catch(unlessUnsent))
     await Promise.all(['spam', 'after'].map((content) => chat.send(content)))
     const states = () => chat.messages.map(({ data, status }) => `${data} ${status}`).sort()
     await waitFor('both', () => states().join() === 'after stored,spam failed')

@@ -20,6 +20,7 @@ export async function withConnection<T>(
   const { addresses } = target
   const node = await createLightNode({
     serviceNodes: addresses,
+    discover: addresses.length === 0,
     network: target.network,
     privateKey: target.peerKey,
     allowPrivateAddresses: addresses.length > 0 // the user typed them; a network's list is not trusted with that

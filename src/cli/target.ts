@@ -80,7 +80,7 @@ export async function readTarget(
   }
   return {
     addresses,
-    network: network && addresses.length > 0 ? { ...network, discovery: undefined } : network,
+    network,
     clusterId: network?.clusterId ?? readInteger(line, 'cluster-id', 0, 0xffff),
     shard,
     pubsubTopic,

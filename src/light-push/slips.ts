@@ -1,26 +1,26 @@
+import { assertKnownKeys, definedOnly } from '../base/lib/checks.ts'
 import { warnOnce } from '../base/lib/input.ts'
-import { MAX_ARRIVAL_MS, toDate } from '../base/lib/time.ts'
+import { MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../base/lib/time.ts'
 import type { WakuMessage } from '../base/message/message.ts'
-import { warnAboutTopic } from '../base/message/topics.ts'
+import { assertTopic } from '../base/message/topics.ts'
 import type { OutgoingMessage } from './options.ts'
 
 const FIELDS = ['contentTopic', 'payload', 'timestamp', 'meta', 'version', 'ephemeral']
 
-/** The options for names that other clients and the wire format use. */
-const OPTIONS: Readonly<Record<string, string>> = {
-  autoRetry: 'retry',
-  numPeersToUse: 'redundancy',
-  pubsubTopic: 'pubsubTopic',
-  rateLimitProof: 'proof',
-  timeout: 'timeoutMs'
-}
-
-/** Warns about odd topics, and about fields that are not sent. A message from a store has more fields, and is no slip. */
-export function warnAboutMessage(message: OutgoingMessage, pubsubTopic: string | undefined): void {
-  warnAboutTopic(message.contentTopic, 'message.contentTopic')
-  warnAboutTopic(pubsubTopic, 'pubsubTopic')
+/**
+ * Refuses misbuilt topics, and fields that would not be sent. A message from a store has more fields, and its author's timestamp.
+ *
+ * @throws an {@link InvalidArgumentError}
+ */
+export function assertNoSlip(message: OutgoingMessage, pubsubTopic: string | undefined): void {
+  assertTopic(message.contentTopic, 'message.contentTopic')
+  assertTopic(pubsubTopic, 'pubsubTopic')
   if (!('messageHash' in message)) {
-    warnAboutKeys(message, FIELDS, 'message.')
+    assertKnownKeys(definedOnly(message), FIELDS, 'message.', {
+      pubsubTopic: 'pass it in the options, after the message',
+      rateLimitProof: 'return it from a function in the `proof` option'
+    })
+    toNanoseconds(message.timestamp ?? 0n, 'message.timestamp')
   }
 }
 
@@ -30,22 +30,5 @@ export function warnAboutTimestamp({ timestamp, ephemeral }: WakuMessage, nowMs:
     warnOnce(
       "message.timestamp differs from this device's clock by more than 20 s, so store nodes may drop the message; omit it and put your own timestamp in the payload"
     )
-  }
-}
-
-export function warnAboutKeys(values: object, known: readonly string[], prefix: string): void {
-  for (const [key, value] of Object.entries(values)) {
-    if (value !== undefined && !known.includes(key)) {
-      warnOnce(
-        `${prefix}${key} is ignored; ${OPTIONS[key] ? `use the \`${OPTIONS[key]}\` option` : 'check its spelling'}`
-      )
-    }
-  }
-}
-
-/** The text "false", as it comes from an environment variable or a form, switches nothing off. */
-export function warnAboutSwitch(name: string, value: unknown): void {
-  if (value !== undefined && typeof value !== 'boolean') {
-    warnOnce(`${name} should be true or false, but its type is ${typeof value}`)
   }
 }

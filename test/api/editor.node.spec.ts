@@ -127,8 +127,9 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
       lightPush.|push({ contentTopic: '', payload: new Uint8Array() }, { | })`)
     expect(offered.map(({ name }) => name)).to.include.members(['serviceNodes', 'push', 'retry'])
     expect(offered.filter(({ isStruck }) => isStruck).map(({ name }) => name)).to.have.members([
-      ...['isKeyGenerated', 'pushWithSender', 'sender'],
-      ...['clusterId', 'shardCount', 'pubsubTopics', 'sendAhead']
+      'isKeyGenerated',
+      'pushWithSender',
+      'sender'
     ])
   })
 

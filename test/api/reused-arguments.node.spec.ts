@@ -271,8 +271,7 @@ describe('arguments that the caller changes right after the call', () => {
       { clusterId: 66, pubsubTopics: ['/waku/2/rs/66/1'] },
       async () => {
         const options = {
-          clusterId: 66,
-          pubsubTopics: ['/waku/2/rs/66/1'],
+          network: { clusterId: 66, pubsubTopics: ['/waku/2/rs/66/1'] },
           serviceNodes: [service.address]
         }
         return await rig.add(await callAndWipe(createLightNode, options)).network()

@@ -70,3 +70,8 @@ export function messageAt(
     ...(timestamp === undefined ? undefined : { timestamp })
   }
 }
+
+/** For closing a channel without a storage, in a test that may leave messages unsent. */
+export function unlessUnsent(error: Error & { code?: string }): void {
+  if (error.code !== 'ERR_NOT_STORED') throw error
+}

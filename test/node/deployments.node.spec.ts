@@ -39,7 +39,7 @@ describe('a light node, at models of logos-delivery', () => {
       }
     }
     const nodeStorage = { getItem: () => JSON.stringify(cached), setItem: ignore }
-    return { network: { ...network, discovery: [source] }, nodeStorage }
+    return { network: { ...network, discovery: [source] }, nodeStorage, discover: true }
   }
 
   afterEach(async () => {

@@ -9,6 +9,7 @@ import { StoreClient } from 'waku-light/store'
 import { createServiceNode, type ServiceNodeOptions } from 'waku-light-service-node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { encodeMetadata, METADATA_PROTOCOL } from '../../src/base/wire/index.ts'
+import { failureOf } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import { until } from './helpers/light-node.ts'
@@ -100,6 +101,29 @@ describe('nodes with different shards', () => {
     })
     expect(node.state.networkError).to.include({ code: 'ERR_CLUSTER_MISMATCH' })
     expect(warnings.join()).to.include('cluster 67')
+  })
+
+  it('fail a push only to a topic that they put on different shards', async () => {
+    const node = await start({ serviceNodes: [await serve(FOUR)] })
+    const push = (contentTopic: string, options = {}) =>
+      new LightPushClient(node).push({ contentTopic, payload: Uint8Array.of(1) }, options)
+    expect(await push(topicOn(5))).to.include({ status: 'published' })
+    for (const [other, code, agreed] of [
+      [await serve(EIGHT), 'ERR_SHARD_MISMATCH', 'published'],
+      [await serve(FOUR, 67), 'ERR_CLUSTER_MISMATCH', 'failed']
+    ] as const) {
+      await warningsOf(async () => {
+        await node.dial(other).catch(() => undefined)
+        await until(node, ({ networkError }) => networkError !== undefined)
+        const { status, attempts, error } = await push(topicOn(5))
+        expect([status, attempts, error.code]).to.deep.equal(['failed', [], code])
+        expect(await push(topicOn(1))).to.include({ status: agreed })
+        const chosen = await push(topicOn(5), { pubsubTopic: '/waku/2/rs/66/1' })
+        expect(chosen).to.include({ status: 'published' })
+        node.removeServiceNode(other)
+      })
+    }
+    expect(await push(topicOn(5))).to.include({ status: 'published' })
   })
 
   it('are not reported if the network is given or public, or if only their order differs', async () => {
@@ -242,18 +266,11 @@ describe('nodes with different shards', () => {
   it('name the cure in a channel if an own network has the cluster id of a public one', async () => {
     const serviceNodes = [await serve(EIGHT, 16)]
     const connect = () => start({ serviceNodes })
-    await warningsOf(async () => {
-      const chat = await openChannel(topicOn(0), { codec: text(), connect })
-      try {
-        await chat.send('hello')
-        await waitFor('the failure', () => chat.messages[0]?.status === 'failed')
-        expect(chat.messages[0]!.reason).to.match(
-          /does not serve \/waku\/2\/rs\/16\/32.*set network/
-        )
-      } finally {
-        await chat.close()
-      }
-    })
+    const chat = add(await openChannel(topicOn(0), { codec: text(), connect }))
+    await chat.send('hello')
+    await waitFor('the failure', () => chat.messages[0]?.status === 'failed')
+    expect(chat.messages[0]!.reason).to.match(/does not serve \/waku\/2\/rs\/16\/32.*set network/)
+    await failureOf('ERR_NOT_STORED', () => chat.close())
   })
 
   it('let a node with the shard confirm that a message is stored', async () => {

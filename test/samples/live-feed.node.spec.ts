@@ -412,13 +412,13 @@ describe('the live feed in React [slow]', () => {
     }
   })
 
-  it('warns about a date that changes on every render', async () => {
+  it('fails for a date that changes on every render', async () => {
     const service = await open(1)
     await provideNode(service.address)
     const criteria = '{ contentTopics: [topic], timeStart: new Date(Date.now() - 86_400_000) }'
     await call('probe', { a: `node, ${criteria}, { codec }` })
-    await waitFor('a warning', () => warnings.length)
-    expectLogged(/on every render/)
+    await says('a', 'failed closed ERR_INVALID_ARGUMENT')
+    expect(await tab.evaluate('page.results.a.at(-1).error.message')).to.include('on every render')
   })
 
   for (const [name, style, end] of [

@@ -1,4 +1,5 @@
 // Runs what the guides say about wrong clocks, unknown results and the errors of a push.
+
 import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { openChannel, text } from 'waku-light/channel'
@@ -7,6 +8,7 @@ import { createLightNode } from 'waku-light/node'
 import { createOutbox, isFinished, memoryStorage } from 'waku-light/outbox'
 import { StoreClient } from 'waku-light/store'
 import { createServiceNode } from 'waku-light-service-node'
+import { failureOf } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import { LimitedNode } from '../light-push/limited-node.ts'
@@ -133,22 +135,18 @@ describe('a push to our node from a device whose clock is wrong', () => {
     expect(outbox.list()[0]).to.include({ state: 'published', reason: 'absent' })
     expect(outbox.list()[0]!.detail).to.contain("ahead of the node's clock")
 
-    await warningsOf(async () => {
-      const chat = await openChannel(message.contentTopic, {
-        codec: text(),
-        connect: async () => node
-      })
-      try {
-        await chat.send('hello')
-        await waitFor('the reason', () =>
-          chat.messages.some(
-            ({ status, reason = '' }) => status === 'published' && reason.includes('s ahead of')
-          )
-        )
-      } finally {
-        await chat.close()
-      }
+    const chat = await openChannel(message.contentTopic, {
+      codec: text(),
+      connect: async () => node
     })
+    open.unshift(chat)
+    await chat.send('hello')
+    await waitFor('the reason', () =>
+      chat.messages.some(
+        ({ status, reason = '' }) => status === 'published' && reason.includes('s ahead of')
+      )
+    )
+    expect((await failureOf('ERR_NOT_STORED', () => chat.close())).message).to.contain('s ahead of')
   })
 })
 

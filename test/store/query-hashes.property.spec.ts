@@ -4,6 +4,7 @@ import { hasErrorCode } from 'waku-light/errors'
 import { toHex, toPubsubTopic } from 'waku-light/message'
 import { StoreClient } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import { DERIVED } from '../../src/base/lib/checks.ts'
 import { Archive, inHashOrder } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
 import { FakePeers, NETWORK } from '../helpers/fake-peers.ts'
@@ -62,6 +63,7 @@ describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
           faultyPeer('peer', archive, [STORE_QUERY_3_PROTOCOL], () => faults.shift())
         ])
         const client = new StoreClient(peers, { platform: { sleep: async () => undefined } })
+        const criteria = { contentTopics, timeStart, timeEnd, [DERIVED]: true } // The times are in 1970.
         let found: string[] = []
         let position: string | undefined
         for (let round = 0, isOver = false; !isOver; round++) {
@@ -69,14 +71,11 @@ describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
           const stopAfter = breaks.shift()
           try {
             let count = 0
-            for await (const { messageHash } of client.queryHashes(
-              { contentTopics, timeStart, timeEnd },
-              {
-                direction: given.forward ? 'forward' : 'backward',
-                pageLimit: given.pageLimit,
-                position
-              }
-            )) {
+            for await (const { messageHash } of client.queryHashes(criteria, {
+              direction: given.forward ? 'forward' : 'backward',
+              pageLimit: given.pageLimit,
+              position
+            })) {
               found.push(toHex(messageHash))
               if (++count === stopAfter) {
                 break

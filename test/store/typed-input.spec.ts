@@ -13,16 +13,40 @@ describe('StoreClient, with input as people type it', () => {
   archive.add(messageAt(2n, 'two'), PUBSUB_TOPIC)
   const store = new StoreClient(new FakePeers([archivePeer(archive)]))
 
-  const slips: [string, StoreCriteria][] = [
+  for (const [words, criteria] of [
     ['like seconds', { timeStart: 1_800_000_000n }],
     ['like milliseconds', { timeEnd: 1_800_000_000_000n }],
     ['like microseconds', { timeEnd: 1_800_000_000_000_000n }],
-    ['every app', { contentTopics: [] }],
+    ['undefined', { contentTopics: ['/secret/1/undefined/proto'] }],
+    ['[object Object]', { contentTopics: ['/secret/1/inbox-[object Object]/proto'] }],
+    ['pubsubTopic contains', { pubsubTopic: '/waku/2/rs/1/undefined' }]
+  ] as const) {
+    it(`refuses: ${words}`, async () => {
+      for (const call of [() => store.page(criteria), () => store.has([], { within: criteria })]) {
+        const { message } = await failureOf('ERR_INVALID_ARGUMENT', call)
+        expect(message).to.contain(words).and.not.contain('secret')
+      }
+    })
+  }
+
+  it('pages through messages whose authors used the wrong unit', async () => {
+    const odd = new Archive()
+    for (const index of [0n, 1n, 2n]) {
+      odd.add(messageAt(1_800_000_000_000n + index, String(index)), PUBSUB_TOPIC)
+    }
+    const client = new StoreClient(new FakePeers([archivePeer(odd)]))
+    const [, middle] = (await client.page({})).messages
+    expect((await client.page({}, { around: middle })).messages).to.have.length(3)
+    expect((await client.follow({}, { after: middle }).next()).value).to.include({
+      timestamp: 1_800_000_000_002n
+    })
+  })
+
+  const slips: [string, StoreCriteria][] = [
     ['line breaks', { contentTopics: ['/app/1/secret/proto\r'] }],
     ['whitespace', { contentTopics: ['/app/1/secret /proto'] }],
     ['invisible', { contentTopics: ['/app/1/secret\u200b/proto'] }],
     ['NFC', { contentTopics: ['/app/1/secrete\u0301/proto'] }],
-    ['undefined', { contentTopics: ['/app/1/undefined/proto'] }],
     ['pubsubTopic', { pubsubTopic: `"${PUBSUB_TOPIC}"` }]
   ]
   for (const [words, criteria] of slips) {
@@ -35,14 +59,14 @@ describe('StoreClient, with input as people type it', () => {
 
   it('does not warn about clean input', async () => {
     const criteria = {
-      contentTopics: ['/app/1/café au lait/json'],
+      contentTopics: ['/app/1/café au lait/json', '/app/1/undefined-behaviour/json'],
       timeStart: 0n,
       timeEnd: 1_800_000_000_000_000_000n
     }
     expect(await warningsOf(() => store.query(criteria))).to.deep.equal([])
   })
 
-  it('warns once about a strategy that it ignores, and reads without it', async () => {
+  it('refuses a strategy that it would ignore', async () => {
     const criteria = { contentTopics: [CONTENT_TOPIC] }
     const calls = {
       page: async (options: object) => (await store.page(criteria, options)).messages,
@@ -56,20 +80,12 @@ describe('StoreClient, with input as people type it', () => {
       }
     }
     for (const [name, call] of Object.entries(calls)) {
-      for (const [count, strategies] of [
-        [1, [sources, 'sources', 2, [sources(2)], { sources: 2 }]],
-        [0, [undefined, null, false, sources(1)]]
-      ] as const) {
-        for (const strategy of strategies) {
-          const warnings = await warningsOf(async () => {
-            expect(await call({ strategy })).to.have.length(2)
-            await call({ strategy })
-          })
-          expect(warnings, name).to.have.length(count)
-          warnings.forEach((text) =>
-            expect(text).to.include('strategy').and.include('create one with sources()')
-          )
-        }
+      for (const strategy of [sources, 'sources', 2, [sources(2)], { sources: 2 }]) {
+        const { message } = await failureOf('ERR_INVALID_ARGUMENT', () => call({ strategy }))
+        expect(message, name).to.include('create one with sources()')
+      }
+      for (const strategy of [undefined, null, false, sources(1)]) {
+        expect(await call({ strategy }), name).to.have.length(2)
       }
     }
   })
@@ -98,27 +114,26 @@ describe('StoreClient, with input as people type it', () => {
     )
   })
 
-  it('names the option that this call has for the name of another', async () => {
+  it('suggests another option only if the same value does the same job there', async () => {
     const [first] = await collect(store.queryPages({}))
     const { start } = await store.page({})
     for (const [call, criteria, options, cure] of [
-      ['page', {}, { cursor: 'x' }, 'use the before option'],
-      ['page', {}, { limit: 5 }, 'use the size option'],
-      ['page', { pageSize: 5 }, {}, 'use the size option'],
+      ['page', {}, { limit: 5 }, 'use size instead'],
       ['page', { size: 5 }, {}, 'after the criteria'],
-      ['page', {}, { timeStart: 1n }, 'timeStart in the criteria'],
-      ['page', {}, { sise: 5 }, 'one of size, before'],
+      ['page', {}, { timeStart: 1n }, 'pass it in the criteria'],
+      ['page', {}, { sise: 5 }, 'valid options are size, before'],
       ['page', {}, { before: first?.position }, 'is a query position'],
-      ['count', {}, { size: 5 }, 'use the limit option'],
-      ['query', {}, { size: 5 }, 'use the pageLimit option'],
-      ['query', {}, { cursor: 'x' }, 'use the position option'],
+      ['count', {}, { size: 5 }, 'valid options are limit'],
+      ['query', {}, { limit: 5 }, 'valid options are'],
+      ['query', {}, { after: start }, 'valid options are'],
+      ['query', {}, { constructor: 1 }, 'valid options are'],
       [
         'query',
         {},
         { position: start },
         'for a cursor, use the `before` or `after` option of store.page()'
       ],
-      ['follow', {}, { timeout: 5 }, 'use the timeoutMs option']
+      ['follow', {}, { timeout: 5 }, 'use timeoutMs instead']
     ] as const) {
       const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
         Reflect.apply(store[call], store, [criteria, options])
@@ -128,18 +143,9 @@ describe('StoreClient, with input as people type it', () => {
     expect(() => new StoreClient('/ip4/127.0.0.1/tcp/1/ws' as never)).to.throw('createLightNode')
   })
 
-  it('reads all topics for an empty list, and warns only if the app has passed one', async () => {
-    for (const [criteria, count] of [
-      [{}, 0],
-      [{ contentTopics: [] }, 1]
-    ] as const) {
-      const warnings = await warningsOf(async () => {
-        expect((await store.page(criteria)).messages).to.have.length(2)
-        expect(await store.count(criteria)).to.equal(2)
-        store.follow(criteria)
-      })
-      expect(warnings).to.have.length(count)
-    }
+  it('reads all topics only if the list is omitted', async () => {
+    expect((await store.page({})).messages).to.have.length(2)
+    expect(await store.count({})).to.equal(2)
   })
 
   it('takes null, as it comes from a URL or localStorage, for a missing anchor or position', async () => {

@@ -7,7 +7,7 @@ import type { LightNode } from 'waku-light/node'
 import { createOutbox, isFinished, memoryStorage } from 'waku-light/outbox'
 import { StoreClient } from 'waku-light/store'
 import { createSync } from 'waku-light/sync'
-import { collect } from '../helpers/collect.ts'
+import { collect, unlessUnsent } from '../helpers/collect.ts'
 import { type Network, TAG_BYTES } from './network.ts'
 import { CALLS, OK, toOutcome, toPushOutcome } from './outcomes.ts'
 import type { Call, Outcome } from './records.ts'
@@ -94,7 +94,7 @@ export class App {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#opened.map((one) => one.close()))
+    await Promise.all(this.#opened.map((one) => one.close().catch(unlessUnsent)))
     await this.#node.close()
   }
 

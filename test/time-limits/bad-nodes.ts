@@ -7,7 +7,7 @@ import type { LightNode } from 'waku-light/node'
 import { createOutbox, memoryStorage } from 'waku-light/outbox'
 import { createFeed, StoreClient, sources } from 'waku-light/store'
 import { createLightNode as createSdkNode } from 'waku-light-sdk'
-import { collect } from '../helpers/collect.ts'
+import { collect, unlessUnsent } from '../helpers/collect.ts'
 import { NETWORK } from './network.ts'
 import { Random } from './random.ts'
 import { World, type WorldInit } from './world.ts'
@@ -76,7 +76,7 @@ export class Setting {
   async close(): Promise<void> {
     try {
       for (const opened of this.#opened) {
-        await this.world.waitFor(opened.close(), 20_000)
+        await this.world.waitFor(opened.close().catch(unlessUnsent), 20_000)
       }
     } finally {
       this.world.restore()

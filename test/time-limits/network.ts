@@ -29,7 +29,7 @@ import {
 } from './records.ts'
 import type { Scenario } from './scenario.ts'
 
-export const NETWORK = { clusterId: CLUSTER_ID, shardCount: 1, shards: [0] }
+export const NETWORK = { clusterId: CLUSTER_ID, shards: [0] }
 export const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
 
 /** A payload starts with a tag of this length, by which the rules know it. */

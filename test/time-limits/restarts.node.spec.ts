@@ -40,8 +40,7 @@ describe('restarts and sleep, in a simulation', () => {
       world.network.publish(topic, new TextEncoder().encode(data), ageMs)
       nodes.forEach((one) => (one.isCutOff = false))
     }
-    const connect = async (network = NETWORK as typeof TWO_SHARDS) =>
-      setting.keep(await world.createNode({ network }))
+    const connect = async (network = NETWORK) => setting.keep(await world.createNode({ network }))
     const run = <T>(call: Promise<T>): Promise<T> => world.waitFor(call, 60_000)
     const pass = (ms: number) => world.clock.pass(ms)
     const countRequests = (node: number, service: string): number =>

@@ -13,7 +13,7 @@ import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
 import { PostgresTombstones } from './postgres-tombstones.ts'
 import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
-import { assertKeepsMessages, findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
+import { findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
 import { TOMBSTONE_PREFIX } from './tombstones.ts'
 
 const SMALL_PROBE_BYTES = 1_000
@@ -196,9 +196,6 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     await this.#database.transact(async (client) => {
       if (await prepareSchema(client)) {
         this.#isPrepared = false // A table that was dropped has lost its triggers.
-      }
-      if (!this.#isPrepared && (await client.query('SELECT 1 FROM messages LIMIT 1')).rowCount) {
-        assertKeepsMessages(this.#init.retention)
       }
       await setMarks(client, PROBE)
     })

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'waku-light/errors'
-import type { ArchiveInit, Retention } from './archive.ts'
+import type { ArchiveInit } from './archive.ts'
 
 /** The smallest timestamp that a database can hold. */
 const MIN_TIME = -(2n ** 63n)
@@ -39,21 +39,6 @@ export function assertHoldsMessages({ retention, maxMessageBytes = 0 }: ArchiveI
       'retention.maxBytes',
       `must be at least ${minBytes} bytes; a limit of ${maxBytes} would delete every message in the database. ` +
         "To keep everything, set it to 'unlimited' (command line) or Infinity (API)"
-    )
-  }
-}
-
-/**
- * Many programs take 0 for "no limit". Call this before anything is deleted from a database that has messages.
- *
- * @throws an {@link InvalidArgumentError} if the retention would delete them all
- */
-export function assertKeepsMessages({ maxAgeMs, maxCount }: Retention): void {
-  if (maxAgeMs <= 0 || maxCount <= 0) {
-    throw new InvalidArgumentError(
-      maxAgeMs <= 0 ? 'retention.maxAgeMs' : 'retention.maxCount',
-      'is 0, which would delete every message in the database. To keep everything, use ' +
-        '--retention-hours unlimited --retention-count unlimited (in the API, set both limits to Infinity)'
     )
   }
 }

@@ -9,7 +9,7 @@ import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import type { Key } from './message-source.ts'
 import { PageReader } from './page-reader.ts'
 import { createProbe } from './probe.ts'
-import { assertKeepsMessages, findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
+import { findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
 import { SqliteFile } from './sqlite-file.ts'
 import { toOpenError } from './sqlite-schema.ts'
 import { SqliteSpace } from './sqlite-space.ts'
@@ -105,13 +105,8 @@ export class SqliteArchive extends BatchingArchive implements Archive {
 
   /**
    * Brings a database that has just been opened below `maxBytes`.
-   *
-   * @throws an {@link InvalidArgumentError} if the retention would delete every message
    */
   applyRetention(): void {
-    if (this.#count > 0) {
-      assertKeepsMessages(this.#init.retention)
-    }
     try {
       while (this.#prepared.space.room < 0 && this.#count > 1) {
         this.#transact(() => this.#deleteBeyondBytes(MAX_DELETED))

@@ -60,7 +60,9 @@ export function parseCommand(args: string[]): Command {
   const options: ServiceNodeOptions = {
     listen: toAddresses('listen', values.listen, toMultiaddr),
     clusterId: integer('cluster-id', 0xffff),
-    shards: values.shard && toList(values.shard).map((text) => toInteger('shard', text, 1023) ?? 0),
+    shards:
+      values.shard &&
+      toList('--shard', values.shard).map((text) => toInteger('shard', text, 1023) ?? 0),
     shardCount: integer('shard-count', 1024),
     database: values.database,
     peers: toAddresses('peer', values.peer, toPeerAddress),
@@ -138,8 +140,7 @@ function toAddresses(
   toAddress: typeof toPeerAddress
 ): string[] | undefined {
   try {
-    // An empty address is left to `createServiceNode`, which only warns about an empty peer.
-    return texts && toAddressList(texts).map((text) => text && toAddress(`--${name}`, text))
+    return texts && toAddressList(`--${name}`, texts).map((text) => toAddress(`--${name}`, text))
   } catch (error) {
     throw new UsageError(errorMessage(error))
   }

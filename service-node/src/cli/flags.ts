@@ -1,7 +1,7 @@
 import { type ParseArgsOptionsConfig, parseArgs } from 'node:util'
 import type { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
-import { findSimilar } from '../input/text.ts'
+import { findSimilar } from './similar-flag.ts'
 
 /** The command line is invalid. The message says why. */
 export class UsageError extends Error {

@@ -2,7 +2,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { parseAddress } from 'waku-light'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
-import { hideSecrets, IS_EMPTY, toList, unwrap, warnOnce } from './text.ts'
+import { hideSecrets, IS_EMPTY, toList, unwrap } from './text.ts'
 
 /** The peer ids of secp256k1, Ed25519 and RSA keys, and those in the form of a CID. */
 const PEER_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44}|[bk]\w{50,})$/
@@ -52,7 +52,7 @@ export function toPeerAddress(parameter: string, given: string): string {
 
 /** @throws an {@link InvalidArgumentError} if the node could not serve one of the addresses */
 export function toListenAddresses(given: readonly string[], hasCertificate: boolean): string[] {
-  const addresses = toList(given).map((text) => toMultiaddr('listen', text))
+  const addresses = toList('listen', given).map((text) => toMultiaddr('listen', text))
   const secure = addresses.find((address) => /\/tcp\/\d+\/(wss|tls)\b/.test(address))
   if (secure !== undefined && !hasCertificate) {
     throw new InvalidArgumentError(
@@ -61,7 +61,10 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
     )
   }
   if (secure === undefined && hasCertificate) {
-    warnOnce('the certificate is unused because no listen address ends in /wss')
+    throw new InvalidArgumentError(
+      'listen',
+      'has no address that ends in /wss, so the certificate would be unused. Add one, or leave out the certificate'
+    )
   }
   return addresses
 }
@@ -70,23 +73,16 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
 const COMMENT = /^[ \t\ufeff]*#.*|(?<!\S)\/\/(?!(ip|dns)\w*\/).*/gm
 
 /** Splits lists of addresses. White space does not part an address from its peer id, because the key would then go unchecked. */
-export function toAddressList(given: string | readonly string[], keepsComments = false): string[] {
+export function toAddressList(parameter: string, given: string | readonly string[]): string[] {
   const gaps = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
   const texts = [given].flat().flatMap((value) => {
     const text = String(value).replace(COMMENT, '')
     return text.trim() === '' && text !== String(value) ? [] : text.replace(gaps, '')
   })
-  return toList(texts, keepsComments)
+  return toList(parameter, texts)
 }
 
-/** Only warns about a bad address, because the node works with its other peers. */
+/** @throws an {@link InvalidArgumentError} if one of the addresses is not valid */
 export function toPeerAddresses(given: readonly string[]): string[] {
-  return toAddressList(given, true).map((text) => {
-    try {
-      return toPeerAddress('peers', text)
-    } catch (error) {
-      warnOnce(errorMessage(error))
-      return hideSecrets(text)
-    }
-  })
+  return toAddressList('peers', given).map((text) => toPeerAddress('peers', text))
 }

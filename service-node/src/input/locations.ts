@@ -46,7 +46,7 @@ export function isPostgresUrl(database: string): boolean {
 /**
  * Returns a path without quotes or a line end, and with the home directory for `~`. If a file has the odd name, it stays in use.
  *
- * @throws an {@link InvalidArgumentError} if it is empty, or the content of a file
+ * @throws an {@link InvalidArgumentError} if it is empty, a variable's name, or the content of a file
  */
 export function toPath(parameter: string, given: string): string {
   if (typeof given !== 'string') {
@@ -59,9 +59,15 @@ export function toPath(parameter: string, given: string): string {
   if (path.includes('-----BEGIN')) {
     throw new InvalidArgumentError(parameter, 'must be the path to a file, not its contents')
   }
-  if (/^(\$\{?\w+\}?|%\w+%|undefined|null|(0x)?[0-9a-f]{64})$/i.test(path)) {
-    warnOnce(
-      `${parameter} looks like an unexpanded environment variable or a private key, but will be used as a file name`
+  // A file that an earlier release has created under such a name must still open.
+  if (
+    /^(\$\{?\w+\}?|%\w+%|undefined|null|(0x)?[0-9a-f]{64})$/i.test(path) &&
+    !existsSync(path) &&
+    !existsSync(given)
+  ) {
+    throw new InvalidArgumentError(
+      parameter,
+      'looks like an unexpanded environment variable or a private key. If you meant a file, prefix the path with ./'
     )
   }
   if (path !== given && existsSync(given)) {

@@ -57,7 +57,7 @@ function toItems(parameter: string, given: readonly string[] | undefined): strin
   }
   // An environment variable that is not set arrives as undefined or as empty text.
   const texts = [given].flat().map((text: unknown) => (typeof text === 'string' ? text : ''))
-  const items = toList(texts, parameter === 'applications')
+  const items = toList(parameter, texts)
   if (items.length === 0 || items.includes('')) {
     throw new InvalidArgumentError(parameter, IS_EMPTY)
   }

@@ -1,9 +1,11 @@
+import { InvalidArgumentError } from 'waku-light/errors'
+
 export const IS_EMPTY =
   'is empty. If the value comes from a variable, check that it is set; otherwise omit the option'
 
 const warnings = new Set<string>()
 
-/** Warns about input that works, but is probably a slip. */
+/** Warns about odd but legal input, or an event at run time. A mistake throws instead. */
 export function warnOnce(text: string): void {
   if (!warnings.has(text)) {
     warnings.add(text)
@@ -24,19 +26,16 @@ const COMMENT = /(?<=^|[\s,;])#(?:[ \t].*)?$/gm
 /**
  * Splits values at commas, semicolons and white space, and drops the quotes and brackets of a pasted array. An empty value stays.
  *
- * @param keepsComments - for a list that tolerates any word, so that a running node may depend on those after a `#`
+ * @throws an {@link InvalidArgumentError} if the list seems to continue after a comment
  */
-export function toList(values: string | readonly string[], keepsComments = false): string[] {
+export function toList(parameter: string, values: string | readonly string[]): string[] {
   return [values].flat().flatMap((value) => {
     const text = unwrap(String(value))
-    const uncommented = text.replace(COMMENT, '')
-    if (uncommented !== text) {
-      const effect = keepsComments ? 'are treated as list entries' : 'are ignored'
-      warnOnce(
-        `in '${text}', the # and the words after it ${effect}. Put comments on a separate line`
-      )
+    if (text.match(COMMENT)?.some((comment) => /[,;/]/.test(comment))) {
+      const problem = 'seems to continue after a # comment. Put comments on a separate line'
+      throw new InvalidArgumentError(parameter, problem)
     }
-    const list = unwrap(keepsComments ? text : uncommented).replace(/^\[(.*)\]$/s, '$1')
+    const list = unwrap(text.replace(COMMENT, '')).replace(/^\[(.*)\]$/s, '$1')
     const items = list.split(/[\s,;"'‘’“”]+/).filter((item) => item !== '')
     return items.length > 0 ? items : ''
   })
@@ -55,31 +54,4 @@ export function decodeText(bytes: Uint8Array): string {
 /** Hides passwords in a text that quotes what somebody has typed. */
 export function hideSecrets(text: string): string {
   return text.replace(/(:\/\/[^\s:/]*:).*@/g, '$1…@').replace(/(password\s*=\s*)\S+/gi, '$1…')
-}
-
-/** Finds the name that was probably meant: a synonym, another spelling, or one that differs in two neighbouring letters at most. */
-export function findSimilar(
-  given: string,
-  names: readonly string[],
-  synonyms: Readonly<Record<string, string>>
-): string | undefined {
-  if (Object.hasOwn(synonyms, given)) {
-    return synonyms[given]
-  }
-  const letters = (name: string): string => name.toLowerCase().replace(/[^a-z]/g, '')
-  const distance = (name: string): number => countDifferent(letters(given), letters(name))
-  return names.filter((name) => distance(name) <= 2).sort((a, b) => distance(a) - distance(b))[0]
-}
-
-/** The length of what remains of the longer text without the common start and end. */
-function countDifferent(a: string, b: string): number {
-  const shorter = Math.min(a.length, b.length)
-  let common = 0
-  while (common < shorter && a[common] === b[common]) {
-    common++
-  }
-  for (let end = 1; common < shorter && a.at(-end) === b.at(-end); end++) {
-    common++
-  }
-  return Math.max(a.length, b.length) - common
 }

@@ -1,5 +1,8 @@
 import { InvalidArgumentError } from '../../errors.ts'
 
+/** Marks criteria that the library has made. Their times and topics come from messages, so an odd one is no mistake of the app. */
+export const DERIVED = /* @__PURE__ */ Symbol('derived')
+
 /**
  * Checks an integer.
  *
@@ -21,13 +24,37 @@ export function noteString(value: unknown): string {
  * Rejects misspelt options. Without an error, `contentTopic` instead of `contentTopics` would match every message.
  *
  * @param prefix - precedes the name of the key in the error
+ * @param cures - for each common mistake, either a sentence or the option in which the same value does the same job
  * @throws an {@link InvalidArgumentError} naming the first key that is not known
+ * @internal
  */
-export function assertKnownKeys(values: object, known: readonly string[], prefix = ''): void {
-  for (const key of Object.keys(values)) {
-    if (!known.includes(key)) {
-      throw new InvalidArgumentError(prefix + key, 'is not a known option')
-    }
+export function assertKnownKeys(
+  values: object,
+  known: readonly string[],
+  prefix = '',
+  cures: Readonly<Record<string, string>> = {}
+): void {
+  const key = Object.keys(values).find((one) => !known.includes(one))
+  if (key === undefined) {
+    return
+  }
+  const cure = Object.hasOwn(cures, key) ? String(cures[key]) : ''
+  const advice = known.includes(cure)
+    ? `use ${cure} instead`
+    : cure.includes(' ')
+      ? cure
+      : `valid options are ${known.join(', ') || 'none'}`
+  throw new InvalidArgumentError(prefix + key, `is not a known option; ${advice}`)
+}
+
+/**
+ * Checks a switch. The text "false", as it comes from an environment variable or a form, would turn it on.
+ *
+ * @throws an {@link InvalidArgumentError} unless it is a boolean or undefined
+ */
+export function assertBoolean(parameter: string, value: unknown): void {
+  if (value !== undefined && typeof value !== 'boolean') {
+    throw new InvalidArgumentError(parameter, `must be true or false${noteString(value)}`)
   }
 }
 
@@ -105,7 +132,7 @@ export function assertNode(components: { readonly servicePeers: unknown }): void
  * Checks an object.
  *
  * @param example - shows the expected fields in the error
- * @throws an {@link InvalidArgumentError} unless it is an object
+ * @throws an {@link InvalidArgumentError} unless it is an object, and not a bare signal
  */
 export function assertObject(parameter: string, value: unknown, example = ''): void {
   if (typeof value !== 'object' || value === null) {
@@ -113,6 +140,9 @@ export function assertObject(parameter: string, value: unknown, example = ''): v
       parameter,
       `must be an object${example && `, such as ${example}`}`
     )
+  }
+  if (tagOf(value) === '[object AbortSignal]') {
+    throw new InvalidArgumentError(parameter, 'cannot be a signal; pass { signal }')
   }
 }
 

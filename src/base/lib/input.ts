@@ -3,7 +3,7 @@ const MAX_WARNINGS = 100
 
 const warnings = /* @__PURE__ */ new Set<string>()
 
-/** Warns about input that works, but is probably a slip. Prints each text once. The text must not contain a secret. */
+/** Warns about odd but legal input, or an event at run time. A mistake throws instead. Prints each text once. It must not contain a secret. */
 export function warnOnce(text: string): void {
   if (warnings.size < MAX_WARNINGS && !warnings.has(text)) {
     warnings.add(text)

@@ -1,6 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { isDate } from './checks.ts'
-import { warnOnce } from './input.ts'
 
 /** Nanoseconds in a millisecond. */
 export const NANOSECONDS_PER_MS = 1_000_000n
@@ -25,29 +24,28 @@ const UNIT_BY_DIGITS: Readonly<Record<number, string>> = {
 export type TimeInput = bigint | Date
 
 /**
- * Converts a time to nanoseconds since the Unix epoch, without loss of precision. Warns once if a
- * `bigint` appears to be in a different unit.
+ * Converts a time to nanoseconds since the Unix epoch, without loss of precision.
  *
  * @param time - a `Date`, or a `bigint` in nanoseconds
  * @param parameter - the argument name to use in error messages
- * @throws an {@link InvalidArgumentError} if `time` has another type, is an invalid `Date`, or
- * doesn't fit in 64 bits
+ * @throws an {@link InvalidArgumentError} if `time` has another type, is an invalid `Date`, doesn't
+ * fit in 64 bits, or is a `bigint` that looks like seconds, milliseconds or microseconds
  */
 export function toNanoseconds(time: TimeInput, parameter: string): bigint {
-  let nanoseconds: bigint
-  if (typeof time === 'bigint') {
-    nanoseconds = time
-    const unit = UNIT_BY_DIGITS[String(time).length]
-    if (unit !== undefined && time > 0n) {
-      warnOnce(
-        `${parameter} looks like ${unit}, but a bigint is read as nanoseconds; pass a Date instead`
-      )
-    }
-  } else if (isDate(time) && !Number.isNaN(time.getTime())) {
-    nanoseconds = fromMilliseconds(time.getTime())
-  } else {
+  const unit = typeof time === 'bigint' && time > 0n && UNIT_BY_DIGITS[String(time).length]
+  if (unit) {
+    const problem = `looks like ${unit}, but a bigint is read as nanoseconds; pass a Date instead`
+    throw new InvalidArgumentError(parameter, problem)
+  }
+  return toTimestamp(time, parameter)
+}
+
+/** Like {@link toNanoseconds}, for a time that comes from a message. Its author may have used any unit. */
+export function toTimestamp(time: TimeInput, parameter: string): bigint {
+  if (typeof time !== 'bigint' && (!isDate(time) || Number.isNaN(time.getTime()))) {
     throw new InvalidArgumentError(parameter, 'must be a valid Date or a bigint in nanoseconds')
   }
+  const nanoseconds = typeof time === 'bigint' ? time : fromMilliseconds(time.getTime())
   if (BigInt.asIntN(64, nanoseconds) !== nanoseconds) {
     throw new InvalidArgumentError(parameter, 'is out of range for a 64-bit nanosecond timestamp')
   }
@@ -64,6 +62,19 @@ export function fromMilliseconds(milliseconds: number): bigint {
     throw new InvalidArgumentError('milliseconds', 'must be a finite number')
   }
   return BigInt(Math.floor(milliseconds)) * NANOSECONDS_PER_MS
+}
+
+/**
+ * Checks an app's `clock` option.
+ *
+ * @throws an {@link InvalidArgumentError} unless it is undefined, or tells a time from 1973 to 5138 in milliseconds
+ */
+export function assertClock(clock: (() => number) | undefined): void {
+  const nowMs: unknown = typeof clock === 'function' ? clock() : undefined
+  if (clock !== undefined && !(typeof nowMs === 'number' && nowMs > 1e11 && nowMs < 1e14)) {
+    const problem = 'must be a function that returns milliseconds since 1970, like Date.now'
+    throw new InvalidArgumentError('clock', problem)
+  }
 }
 
 /** How far timestamps may run ahead of the clock, in nanoseconds. A lead this large means that the clock was set back. */

@@ -9,7 +9,12 @@ import {
 import type { Logger } from '../../options.ts'
 import { type Deadline, withDeadline } from '../lib/async/deadline.ts'
 import { SET_NETWORK } from '../lib/shared-texts.ts'
-import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
+import {
+  assertNetworkConfig,
+  formatPubsubTopic,
+  type NetworkConfig,
+  toShard
+} from '../message/topics.ts'
 import {
   decodeMetadata,
   encodeClusterId,
@@ -61,8 +66,12 @@ export class Cluster {
     return this.#network
   }
 
-  /** Tells how one of the nodes contradicts a network that was learnt. Users who hear from that node first use another one. */
-  findDisagreement(peers: readonly Peer[]): Error | undefined {
+  /**
+   * Tells how one of the nodes contradicts a network that was learnt. Users who hear from that node first use another one.
+   *
+   * @param contentTopic - ignores nodes that put this topic on the same shard
+   */
+  findDisagreement(peers: readonly Peer[], contentTopic?: string): Error | undefined {
     const first = this.#firstShards
     if (first === undefined) {
       return undefined
@@ -72,7 +81,11 @@ export class Cluster {
       if (hasErrorCode(refusal, 'ERR_CLUSTER_MISMATCH')) {
         return refusal
       }
-      if (!isKnown && shards.length > 0 && toRouting(shards) !== toRouting(first)) {
+      if (
+        !isKnown &&
+        shards.length > 0 &&
+        toRouting(shards, contentTopic) !== toRouting(first, contentTopic)
+      ) {
         return new ShardMismatchError(first, shards, peerId)
       }
     }
@@ -263,9 +276,10 @@ function isNumbered(shards: readonly number[]): boolean {
   return shards.every((shard, index) => shard === index)
 }
 
-/** Equal for two lists of shards if {@link toNetworkConfig} routes all topics in the same way for both. */
-function toRouting(shards: readonly number[]): number | string {
-  return isNumbered(shards) ? shards.length : shards.toSorted().join()
+/** Equal for two lists of shards if {@link toNetworkConfig} routes a topic, or else all topics, in the same way for both. */
+function toRouting(shards: readonly number[], contentTopic: string | undefined): string {
+  const isDerived = contentTopic !== undefined && isNumbered(shards)
+  return String(isDerived ? toShard(contentTopic, shards) : shards.toSorted())
 }
 
 /**

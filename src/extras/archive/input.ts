@@ -1,7 +1,12 @@
-import { assertInteger, assertKnownKeys, definedOnly, isBytes } from '../../base/lib/checks.ts'
-import { warnOnce } from '../../base/lib/input.ts'
+import {
+  assertInteger,
+  assertKnownKeys,
+  DERIVED,
+  definedOnly,
+  isBytes
+} from '../../base/lib/checks.ts'
 import { cutRanges, type TimeRange } from '../../base/lib/ranges.ts'
-import { type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
+import { type TimeInput, toNanoseconds, toTimestamp } from '../../base/lib/time.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../../base/message/message.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import { warnAboutTopic } from '../../base/message/topics.ts'
@@ -89,6 +94,7 @@ export function toHashes(hashes: readonly Uint8Array[]): Uint8Array<ArrayBuffer>
 /** Checks the criteria of a walk. */
 export function toSelection(criteria: ArchiveCriteria = {}): Selection {
   assertKnownKeys(criteria, CRITERIA, 'criteria.')
+  const toBound = DERIVED in criteria ? toTimestamp : toNanoseconds
   const { contentTopics = [], pubsubTopic, after, direction = 'forward' } = criteria
   const forward = direction === 'forward'
   if (!forward && direction !== 'backward') {
@@ -97,8 +103,8 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
   if (!Array.isArray(contentTopics)) {
     throw new InvalidArgumentError('criteria.contentTopics', 'must be an array')
   }
-  let from = toTime(criteria.timeStart, 'criteria.timeStart') ?? MIN_TIME
-  let to = toTime(criteria.timeEnd, 'criteria.timeEnd') ?? MAX_TIME
+  let from = toTime(criteria.timeStart, 'criteria.timeStart', toBound) ?? MIN_TIME
+  let to = toTime(criteria.timeEnd, 'criteria.timeEnd', toBound) ?? MAX_TIME
   if (to < from) {
     throw new InvalidArgumentError('criteria.timeEnd', 'must not be before timeStart')
   }
@@ -108,6 +114,7 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
     from = forward && time > from ? time : from
     to = !forward && time < to ? time + 1n : to
   }
+  const isAll = criteria.contentTopics === undefined
   const topics = new Set(contentTopics)
   for (const topic of topics) {
     warnAboutTopic(topic)
@@ -121,7 +128,7 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
     matches: (message) =>
       timeOf(message) >= from &&
       timeOf(message) < to &&
-      (topics.size === 0 || topics.has(message.contentTopic)) &&
+      (isAll || topics.has(message.contentTopic)) &&
       (pubsubTopic === undefined || message.pubsubTopic === pubsubTopic) &&
       (start === undefined || compareMessages(message, start) * (forward ? 1 : -1) > 0)
   }
@@ -132,13 +139,9 @@ export function toPruneLimits({ before, maxCount = Infinity, ...unknown }: Prune
   before: bigint
   maxCount: number
 } {
+  assertKnownKeys(unknown, ['before', 'maxCount'], 'limits.')
   if (before === undefined && maxCount === Infinity) {
     throw new InvalidArgumentError('limits', 'must include `before` or `maxCount`')
-  }
-  for (const key of Object.keys(unknown)) {
-    warnOnce(
-      `prune() ignores the unknown option ${key}; it only accepts \`before\` and \`maxCount\`, which apply to all topics`
-    )
   }
   if (maxCount !== Infinity) {
     assertInteger('limits.maxCount', maxCount, 0)
@@ -187,7 +190,7 @@ function copyMessage(message: ArchivedMessage): ArchivedMessage {
     pubsubTopic,
     contentTopic,
     payload: copyBytes(payload, 'payload'),
-    timestamp: toTimestamp(timestamp, 'message.timestamp'),
+    timestamp: toTime(timestamp, 'message.timestamp', toTimestamp),
     version,
     meta: meta === undefined ? undefined : copyBytes(meta, 'meta'),
     rateLimitProof:
@@ -200,7 +203,7 @@ function copyMessage(message: ArchivedMessage): ArchivedMessage {
 function copyPosition(after: ArchivePosition): ArchivePosition {
   return {
     messageHash: copyHash(after?.messageHash, 'criteria.after.messageHash'),
-    timestamp: toTimestamp(after.timestamp, 'criteria.after.timestamp')
+    timestamp: toTime(after.timestamp, 'criteria.after.timestamp', toTimestamp)
   }
 }
 
@@ -229,13 +232,10 @@ function copyMarks(marks: Readonly<Record<string, unknown>>): [string, unknown][
   }
 }
 
-/** A message's timestamp is its author's, so a wrong unit is no reason to warn this app. */
-function toTimestamp(time: bigint | undefined, parameter: string): bigint | undefined {
-  return typeof time === 'bigint' && time >= MIN_TIME && time < MAX_TIME
-    ? time
-    : toTime(time, parameter)
-}
-
-function toTime(time: TimeInput | undefined, parameter: string): bigint | undefined {
-  return time === undefined ? undefined : toNanoseconds(time, parameter)
+function toTime(
+  time: TimeInput | undefined,
+  parameter: string,
+  convert = toNanoseconds
+): bigint | undefined {
+  return time === undefined ? undefined : convert(time, parameter)
 }

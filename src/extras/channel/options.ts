@@ -10,6 +10,7 @@ import {
   isBytes
 } from '../../base/lib/checks.ts'
 import { unwrap, warnOnce } from '../../base/lib/input.ts'
+import { assertClock } from '../../base/lib/time.ts'
 import type { Codec } from '../../base/message/codec.ts'
 import { parseContentTopic, warnAboutTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
@@ -297,7 +298,7 @@ export interface ChannelPlatform {
 export type ChannelSettings<T> = ChannelPlatform &
   Omit<ChannelOptions<T>, 'platform' | 'initialPage' | 'rows'> & {
     readonly [Name in keyof typeof CHANNEL_DEFAULTS]: number
-  } & Pick<SessionInit, 'name' | 'mustExist'> & {
+  } & Pick<SessionInit, 'name' | 'mustExist' | 'given'> & {
     /** The messages of `initialPage`. */
     readonly rows: Rows<T>
   }
@@ -327,9 +328,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   }
   assertMethod('options.codec', codec, 'decode')
   assertMethod('options', { connect }, 'connect')
-  if (clock !== undefined) {
-    assertMethod('options', { clock }, 'clock')
-  }
+  assertClock(clock)
   if ((about ?? deletion) !== undefined) {
     assertMethod('options', { about }, 'about')
   }
@@ -340,7 +339,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     throw new InvalidArgumentError('ownSigner', 'must be a public key of 33 or 65 bytes')
   }
   assertProver(options.proof)
-  assertTopic(contentTopic, pubsubTopic)
+  assertTopicForm(contentTopic, pubsubTopic)
   assertOneOf('history', history, ['all'])
   assertOneOf('ordered', ordered, [true, false])
   const names = [...Object.keys(CHANNEL_DEFAULTS), 'maxMessageBytes']
@@ -352,6 +351,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   const settings = {
     ...CHANNEL_DEFAULTS,
     ...definedOnly(options),
+    given: options as SessionInit['given'],
     name: toName(storage),
     sessions: tabSessions,
     locks: typeof storage === 'string' ? findLocks(storage) : undefined,
@@ -410,7 +410,7 @@ function assertOneOf(parameter: string, value: unknown, allowed: readonly unknow
   }
 }
 
-function assertTopic(contentTopic: string, pubsubTopic: string | undefined): void {
+function assertTopicForm(contentTopic: string, pubsubTopic: string | undefined): void {
   if (pubsubTopic === undefined) {
     parseContentTopic(contentTopic, 'contentTopic')
   } else {
@@ -437,10 +437,6 @@ export function toName(storage: ChannelOptions<unknown>['storage']): string {
   if (storage !== unwrap(storage).normalize()) {
     warnOnce(
       `the storage name ${JSON.stringify(storage)} contains stray whitespace, quotes or invisible characters; they count as part of the name, so it refers to a different database`
-    )
-  } else if (/\b(undefined|null|object Object)\b/.test(storage)) {
-    warnOnce(
-      `the storage name "${storage}" seems to include undefined, null or an object by mistake; accounts that use the same name share their messages`
     )
   }
   return storage

@@ -345,7 +345,9 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * time your app starts.
    *
    * Without the `storage` option, the call waits up to five seconds for unsent messages to go out.
-   * If any have to be abandoned, `status.error` is set to a {@link NotStoredError} with their ids.
+   *
+   * @throws a {@link NotStoredError} with the ids of the messages that had to be abandoned. The
+   * channel is closed all the same, `status.error` is set to this error, and later calls resolve.
    */
   close(): Promise<void>
 }

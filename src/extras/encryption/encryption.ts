@@ -1,6 +1,6 @@
 import { concatBytes } from '@noble/hashes/utils.js'
 import { copyBytes } from '../../base/lib/bytes.ts'
-import { assertObject, definedOnly, isBytes } from '../../base/lib/checks.ts'
+import { assertKnownKeys, assertObject, definedOnly, isBytes } from '../../base/lib/checks.ts'
 import type { EncodeContext } from '../../base/message/codec.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
 import { DecryptionError, InvalidArgumentError, MessageTooLargeError } from '../../errors.ts'
@@ -208,11 +208,7 @@ function assertKeys(options: object, either: Assertions, optional: Assertions): 
   }
   const names = Object.keys(either)
   const assertions = { ...either, ...optional }
-  const unknown = Object.keys(options).find((name) => !Object.hasOwn(assertions, name))
-  if (unknown !== undefined) {
-    const known = Object.keys(assertions).join(', ')
-    throw new InvalidArgumentError(unknown, `is not a known option; valid options are ${known}`)
-  }
+  assertKnownKeys(options, Object.keys(assertions))
   const given = Object.entries(definedOnly(options)) as [string, Uint8Array][]
   if (given.filter(([name]) => name in either).length !== 1) {
     throw new InvalidArgumentError(

@@ -114,14 +114,12 @@ export function parseKey(text: string): Uint8Array<ArrayBuffer> {
     throw new InvalidArgumentError('text', 'is neither base64 nor hex; pass only the key itself')
   }
   // The 44 characters of a compressed public key start with the byte 2 or 3.
-  if (!/^(.{43}|.{87}|A[^A-Za-f].{42})$/.test(digits)) {
+  // Base64 with digits but only the letters of hex is a truncated hex key.
+  if (!/^(.{43}|.{87}|A[^A-Za-f].{42})$/.test(digits) || /\d/.test(hex ?? '')) {
     throw new InvalidArgumentError(
       'text',
-      `has ${(hex ?? digits).length} characters, but a key has 43 (64 in hex) and a public key has 87 (130 in hex); check that you copied it correctly`
+      `has ${(hex ?? digits).length} ${hex ? 'hex digits' : 'characters'}, but a key has 43 characters (64 in hex) and a public key has 87 (130 in hex); check that you copied it correctly`
     )
-  }
-  if (hex !== undefined) {
-    warnOnce('parseKey decoded the key as base64, but it looks like a truncated hex key')
   }
   const binary = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
   return Uint8Array.from(binary, (character) => character.charCodeAt(0))

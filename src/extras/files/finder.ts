@@ -1,4 +1,5 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
+import { DERIVED } from '../../base/lib/checks.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import { hasErrorCode, LimitExceededError } from '../../errors.ts'
 import type { StoreProgress } from '../../store/model/page.ts'
@@ -94,7 +95,8 @@ export class Finder {
       contentTopics: [this.#contentTopic],
       pubsubTopic: this.#pubsubTopic,
       timeStart: times[0],
-      timeEnd: (times.at(-1) ?? 0n) + 1n
+      timeEnd: (times.at(-1) ?? 0n) + 1n,
+      [DERIVED]: true
     }
     const answered = new Set<string>()
     const flooded = new Deadline([this.#transfer.signal])

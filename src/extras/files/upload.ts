@@ -1,7 +1,8 @@
 import { wallNow } from '../../base/lib/async/clock.ts'
 import { encodeText } from '../../base/lib/bytes.ts'
 import { assertKnownKeys, assertMethod, assertObject, assertText } from '../../base/lib/checks.ts'
-import { parseContentTopic } from '../../base/message/topics.ts'
+import { assertClock } from '../../base/lib/time.ts'
+import { assertTopic, parseContentTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightPushClient } from '../../light-push/light-push-client.ts'
 import { assertProver, type RateLimitProver } from '../../light-push/proof.ts'
@@ -97,18 +98,15 @@ export async function uploadFile(
   assertKnownKeys(options, [...TRANSFER_OPTIONS, 'contentTopic', 'pubsubTopic', 'proof', 'clock'])
   const { contentTopic, pubsubTopic, proof, clock = wallNow } = options
   parseContentTopic(contentTopic)
+  assertTopic(contentTopic, 'contentTopic')
+  assertTopic(pubsubTopic, 'pubsubTopic')
   const prefix = contentTopic.split('/').slice(0, -2).join('/')
   assertShort('contentTopic', prefix)
   if (pubsubTopic !== undefined) {
     assertShort('pubsubTopic', pubsubTopic)
   }
   assertProver(proof)
-  if (typeof clock !== 'function' || !Number.isFinite(clock())) {
-    throw new InvalidArgumentError(
-      'clock',
-      'must be a function that returns milliseconds since 1970'
-    )
-  }
+  assertClock(options.clock)
   assertWebCrypto()
   const { size, type, name = '' } = file as Blob & { readonly name?: string }
   const place = { key: crypto.getRandomValues(new Uint8Array(KEY_BYTES)), prefix, pubsubTopic }

@@ -74,8 +74,9 @@ export class FilterClient {
    */
   constructor(
     components: FilterComponents | OwnFilterComponents,
-    { platform }: FilterClientInit = {}
+    { platform, ...unknown }: FilterClientInit = {}
   ) {
+    assertKnownKeys(unknown, [])
     assertNode(components)
     assertObject('components.filterHost', components.filterHost ?? components.servicePeers.pushHost)
     this.#subscribe = createSubscribe(components, platform)
@@ -159,9 +160,9 @@ function checkCriteria(criteria: FilterCriteria): FilterCriteria {
   if (pubsubTopic !== undefined) {
     assertText('criteria.pubsubTopic', pubsubTopic)
   }
-  const topics = toContentTopics(contentTopics, pubsubTopic, 'criteria.contentTopics')
-  if (topics.length === 0) {
-    throw new InvalidArgumentError('criteria.contentTopics', 'must not be empty')
+  if (contentTopics === undefined) {
+    throw new InvalidArgumentError('criteria.contentTopics', 'must be an array')
   }
+  const topics = toContentTopics(contentTopics, pubsubTopic, 'criteria.contentTopics')
   return { contentTopics: topics, pubsubTopic }
 }

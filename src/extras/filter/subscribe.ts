@@ -48,6 +48,10 @@ export function createSubscribe(
     const { servicePeers } = components
     const { redundancy = FILTER_DEFAULTS.redundancy, onProgress } = options
     const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress, onClose })
+    if (contentTopics.length === 0) {
+      options.signal?.throwIfAborted()
+      return subscription
+    }
     let failure: Error | undefined
     try {
       const { closing } = servicePeers

@@ -1,5 +1,11 @@
 import { copyBytes, createRequestId, toHex } from '../../base/lib/bytes.ts'
-import { assertKnownKeys, assertObject, assertText, definedOnly } from '../../base/lib/checks.ts'
+import {
+  assertBoolean,
+  assertKnownKeys,
+  assertObject,
+  assertText,
+  definedOnly
+} from '../../base/lib/checks.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import {
   assertMessage,
@@ -9,7 +15,7 @@ import {
 } from '../../base/message/message.ts'
 import { parseContentTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { warnAboutMessage, warnAboutSwitch } from '../../light-push/slips.ts'
+import { assertNoSlip } from '../../light-push/slips.ts'
 import type { OutboxConfirmation, OutboxEntry, OutboxMessage } from './entry.ts'
 import { assertConfirmation, type OutboxComponents, type OutboxSettings } from './options.ts'
 import type { OutboxKey } from './storage.ts'
@@ -81,11 +87,9 @@ export function toEntry(
     assertText('pubsubTopic', pubsubTopic)
   }
   assertConfirmation({ confirm, restamp }, components)
-  if (typeof (options.ordered ?? true) !== 'boolean') {
-    throw new InvalidArgumentError('ordered', 'must be true or false')
-  }
-  warnAboutMessage(given, pubsubTopic)
-  warnAboutSwitch('restamp', restamp)
+  assertBoolean('ordered', options.ordered ?? true)
+  assertBoolean('restamp', restamp)
+  assertNoSlip(given, pubsubTopic)
   const ephemeral = message.ephemeral === true
   if (ephemeral && options.confirm === 'stored') {
     throw new InvalidArgumentError('confirm', "cannot be 'stored' for an ephemeral message")

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
-import { warnOnce } from '../../base/lib/input.ts'
+import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
 import type { StoreCriteria } from '../../store/model/criteria.ts'
@@ -16,7 +16,7 @@ const MAX_MISSES = 3
  *
  * You can pass the criteria and options inline, because the hook compares them by value. It opens a
  * new feed whenever a value or the codec's `keyId` changes, so keep values such as `new Date()` in
- * state.
+ * state. If a value changes on every render, the hook fails.
  *
  * Components share a feed if they pass the same light node and equal criteria and options. They
  * must also pass the very same `codec` and `strategy` objects when they open the feed. An unused
@@ -42,6 +42,7 @@ export function useFeed<T>(
 ): UseFeedResult<T> {
   const outcome = useNode(node)
   const [component] = useState({})
+  const [loop, setLoop] = useState<Error>()
   const key = describe(criteria, options)
   // A page that is left over from another date or key would be the wrong start for this feed.
   const keyOfPage = useMemo(() => key, [options?.initialPage])
@@ -50,16 +51,26 @@ export function useFeed<T>(
     [key]
   )
   const source = useMemo(
-    () => createFeedSource(outcome, { key, component, criteria, options: firstOptions }),
-    [outcome.node, outcome.error, key]
+    () =>
+      createFeedSource(loop ? { error: loop } : outcome, {
+        key,
+        component,
+        criteria,
+        options: firstOptions
+      }),
+    [outcome.node, outcome.error, loop, key]
   )
   const state = useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
-  useLoopWarning(source.getState, state)
+  useLoopCheck(source.getState, state, setLoop)
   return state
 }
 
 /** With a time such as `new Date()`, the render that would show a feed's first page opens another feed instead, over and over. */
-function useLoopWarning<T>(getState: () => UseFeedResult<T>, { status }: UseFeedResult<T>): void {
+function useLoopCheck<T>(
+  getState: () => UseFeedResult<T>,
+  { status }: UseFeedResult<T>,
+  fail: (error: Error) => void
+): void {
   const last = useRef({ getState, status, misses: 0 })
   useEffect(() => {
     const before = last.current
@@ -69,9 +80,8 @@ function useLoopWarning<T>(getState: () => UseFeedResult<T>, { status }: UseFeed
       before.getState().status === 'ready'
     last.current = { getState, status, misses: isMiss ? before.misses + 1 : 0 }
     if (last.current.misses > MAX_MISSES) {
-      warnOnce(
-        'useFeed is opening a new feed on every render; store values such as `new Date()` in React state'
-      )
+      const problem = 'change on every render; store values such as `new Date()` in React state'
+      fail(new InvalidArgumentError('criteria', `or options ${problem}`))
     }
   })
 }

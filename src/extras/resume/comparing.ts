@@ -72,11 +72,7 @@ export async function compareTails(
   // The node lists only hashes, so read their timestamps from the archive.
   const keys: ListedKey[] = []
   for (const { scope, from } of listed.size > 0 ? tails : []) {
-    const { contentTopics, pubsubTopic } = scope
-    for await (const key of archive.walkKeys(
-      { contentTopics, pubsubTopic, timeStart: from },
-      { signal: request.signal }
-    )) {
+    for await (const key of archive.walkKeys(scope.toCriteria(from), { signal: request.signal })) {
       const wasMissing = listed.get(toHex(key.messageHash))
       if (wasMissing !== undefined) {
         keys.push({ ...key, wasMissing })

@@ -1,5 +1,5 @@
 import { spanRanges } from '../../base/lib/ranges.ts'
-import { ALL_TOPICS, type StoreCriteria } from '../../store/model/criteria.ts'
+import { type StoreCriteria } from '../../store/model/criteria.ts'
 import type { WalkOptions } from '../../store/options.ts'
 import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { ClockSkew } from './clock-skew.ts'
@@ -61,11 +61,10 @@ export function toBackground(context: StoreContext): StoreContext {
 /** The query that covers all parts. They have the same pubsub topic. */
 export function toQuery({ settings }: Context, parts: readonly Part[]): StoreCriteria {
   const { from, to } = spanRanges(parts)
-  const topics = parts.flatMap(({ scope }) => scope.contentTopics)
+  const { scope } = parts[0] as Part
+  const topics = scope.contentTopics && parts.flatMap((part) => part.scope.contentTopics ?? [])
   return {
-    contentTopics: settings.privacy || topics.length === 0 ? ALL_TOPICS : topics,
-    pubsubTopic: parts[0]?.scope.pubsubTopic,
-    timeStart: from > 0n ? from : undefined,
-    timeEnd: to < NO_END ? to : undefined
+    ...scope.toCriteria(from > 0n ? from : undefined, to < NO_END ? to : undefined),
+    contentTopics: settings.privacy && topics?.length ? undefined : topics
   }
 }

@@ -150,7 +150,7 @@ export class FollowedTopic {
     this.#checked = undefined
     this.#isReachable = false
     this.#noteOutage(signal).catch(() => {}) // Now, because no node may ever answer.
-    if (filter === undefined || this.scope.contentTopics.length === 0 || settings.privacy) {
+    if (filter === undefined || !this.scope.contentTopics?.length || settings.privacy) {
       return
     }
     const subscription = await this.#subscribe(filter, signal)
@@ -178,7 +178,7 @@ export class FollowedTopic {
     signal: AbortSignal
   ): Promise<FilterSubscription> {
     const { store, node, isFatal } = this.#context
-    const { contentTopics, pubsubTopic } = this.scope
+    const { contentTopics = [], pubsubTopic } = this.scope
     const pauses = this.#pauses
     onOnline(() => pauses.wake(), signal)
     const removeListener = node?.onConnectionChange?.(({ connected }) => connected && pauses.wake())
@@ -268,11 +268,10 @@ export class FollowedTopic {
 
   /** Notes the time without a subscription until now. Outages are not saved, so after a reload it begins at the oldest archived message. */
   async #noteOutage(signal: AbortSignal): Promise<void> {
-    const { contentTopics, pubsubTopic } = this.scope
     const to = this.#now()
     let from = this.#aliveAt
     if (from === undefined) {
-      const criteria = { contentTopics, pubsubTopic, timeEnd: to, direction: 'forward' } as const
+      const criteria = this.scope.toCriteria(undefined, to)
       for await (const { timestamp } of this.#context.archive.walkKeys(criteria, { signal })) {
         from = this.wasAbsent ? timestamp + 1n : to
         break

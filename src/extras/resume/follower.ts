@@ -302,7 +302,7 @@ export function createFollower(
     wake: () => groups.forEach(({ group }) => group.wake()),
     reload(contentTopic) {
       for (const { topic, stop } of entries.values()) {
-        if (topic.scope.contentTopics.includes(contentTopic)) {
+        if (topic.scope.contentTopics?.includes(contentTopic)) {
           context.updater.load(topic.scope, stop.signal).catch(() => {}) // The next write reads it too.
         }
       }

@@ -191,7 +191,7 @@ export function toArchive(inboxes: ReadonlyMap<string, Inbox>): ResumeComponents
       const all = [...inboxes.values()]
       return hashes.map(toHex).map((hash) => all.some((inbox) => inbox.has(hash)))
     },
-    async *walkKeys({ contentTopics = [], pubsubTopic, timeStart = 0n } = {}) {
+    async *walkKeys({ contentTopics, pubsubTopic, timeStart = 0n } = {}) {
       const keys = inboxes.get(toScopeName(contentTopics, pubsubTopic))?.keys.values() ?? []
       yield* [...keys].filter(({ timestamp }) => timestamp >= (timeStart as bigint))
     },

@@ -117,19 +117,20 @@ export async function fillGaps(
 /** Counts the archived messages after the newest gap, except undecodable ones, which retention removes first. */
 async function countNewest(
   { archive }: StoreContext,
-  { contentTopics, pubsubTopic, newest }: Scope,
+  scope: Scope,
   maxMessages: number,
   { signal }: NodeRequest
 ): Promise<number> {
-  const arrived = await archive.lastSeq?.(contentTopics[0] ?? '')
+  const contentTopic = scope.contentTopics?.[0] ?? ''
+  const arrived = await archive.lastSeq?.(contentTopic)
   if (arrived !== undefined && arrived < maxMessages / 2) {
     return arrived // An upper bound is enough while the limit is far away.
   }
-  const receipts = await archive.receipts?.({ contentTopic: contentTopics[0] ?? '' })
+  const receipts = await archive.receipts?.({ contentTopic })
   const undecodable = new Set(
     receipts?.filter(({ isDecoded }) => isDecoded === false).map((one) => toHex(one.messageHash))
   )
-  const keys = archive.walkKeys({ contentTopics, pubsubTopic, timeStart: newest?.from }, { signal })
+  const keys = archive.walkKeys(scope.toCriteria(scope.newest?.from), { signal })
   let count = 0
   for await (const { messageHash } of keys) {
     count += Number(!undecodable.has(toHex(messageHash)))

@@ -1,3 +1,4 @@
+import { DERIVED } from '../../base/lib/checks.ts'
 import {
   addRange,
   cutRanges,
@@ -8,6 +9,7 @@ import {
   type TimeRange
 } from '../../base/lib/ranges.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
+import { type Criteria } from '../../store/model/criteria.ts'
 import type { ArchivedMessage, Coverage } from '../archive/archive.ts'
 import { PROPAGATION } from './network-time.ts'
 
@@ -55,15 +57,16 @@ export interface Part extends TimeRange {
 type Note = 'tail' | 'tried' | `${'verified' | 'settled'} ${string}` | Part
 
 /** The name under which the coverage of some topics is saved. */
-export function toScopeName(contentTopics: readonly string[], pubsubTopic?: string): string {
-  return JSON.stringify([pubsubTopic ?? null, ...contentTopics])
+export function toScopeName(contentTopics?: readonly string[], pubsubTopic?: string): string {
+  const isNothing = contentTopics?.length === 0
+  return JSON.stringify(isNothing ? [] : [pubsubTopic ?? null, ...(contentTopics ?? [])])
 }
 
 /** Topics that have one coverage, and what is known about their history. A channel's scope has one topic. */
 export class Scope {
   readonly name: string
-  /** An empty list matches all topics. */
-  readonly contentTopics: readonly string[]
+  /** Undefined for all topics. */
+  readonly contentTopics: readonly string[] | undefined
   readonly pubsubTopic: string | undefined
   /** Gaps stay open once this many messages follow them. */
   maxMessages = Infinity
@@ -93,7 +96,7 @@ export class Scope {
   propagated = 0n
   readonly #notes = new Map<Note, readonly TimeRange[]>()
 
-  constructor(contentTopics: readonly string[], pubsubTopic: string | undefined) {
+  constructor(contentTopics: readonly string[] | undefined, pubsubTopic: string | undefined) {
     this.name = toScopeName(contentTopics, pubsubTopic)
     this.contentTopics = contentTopics
     this.pubsubTopic = pubsubTopic
@@ -188,13 +191,19 @@ export class Scope {
     return readSince !== undefined && open <= tail.from ? later(readSince, open) : undefined
   }
 
+  /** Returns the criteria of its messages in a time range. */
+  toCriteria(timeStart: bigint | undefined, timeEnd?: bigint): Criteria {
+    const { contentTopics, pubsubTopic } = this
+    return { contentTopics, pubsubTopic, timeStart, timeEnd, [DERIVED]: true }
+  }
+
   matches({
     contentTopic,
     pubsubTopic
   }: Pick<StoredMessage, 'contentTopic' | 'pubsubTopic'>): boolean {
     return (
       (this.pubsubTopic ?? pubsubTopic) === pubsubTopic &&
-      (this.contentTopics.length === 0 || this.contentTopics.includes(contentTopic))
+      (this.contentTopics?.includes(contentTopic) ?? true)
     )
   }
 

@@ -8,7 +8,7 @@ import {
   definedOnly
 } from '../../base/lib/checks.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import { warnAboutTopic } from '../../base/message/topics.ts'
+import { assertTopic } from '../../base/message/topics.ts'
 import type { ServicePeers, StreamHost } from '../../base/peers/service-peers.ts'
 import { MAX_TRANSFER_BYTES } from '../../base/wire/sync-transfer.ts'
 import { InvalidArgumentError } from '../../errors.ts'
@@ -96,9 +96,9 @@ export const SYNC_DEFAULTS = {
 
 /** Options for {@link createSync}. All durations are in milliseconds. */
 export interface SyncOptions {
-  /** The pubsub topics to sync. Defaults to all pubsub topics. */
+  /** The pubsub topics to sync. Defaults to all pubsub topics. An empty list is an error. */
   readonly pubsubTopics?: readonly string[] | undefined
-  /** The content topics to sync. Defaults to all content topics. */
+  /** The content topics to sync. Defaults to all content topics. An empty list is an error. */
   readonly contentTopics?: readonly string[] | undefined
   /**
    * Whether to also accept sync sessions that peers initiate. If you turn this on, other nodes will
@@ -285,12 +285,15 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     ...platform
   } as SyncSettings
   for (const parameter of ['pubsubTopics', 'contentTopics'] as const) {
-    if (!Array.isArray(settings[parameter])) {
-      throw new InvalidArgumentError(parameter, 'must be an array')
+    if (!Array.isArray(settings[parameter]) || given[parameter]?.length === 0) {
+      throw new InvalidArgumentError(
+        parameter,
+        'must be a non-empty array; omit it to sync all topics'
+      )
     }
     for (const topic of settings[parameter]) {
       assertText(parameter, topic)
-      warnAboutTopic(topic, parameter)
+      assertTopic(topic, parameter)
     }
   }
   const { jitterMs } = settings

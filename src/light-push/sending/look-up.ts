@@ -1,5 +1,6 @@
 import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
+import { DERIVED } from '../../base/lib/checks.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import { isUnsupported, judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
@@ -66,7 +67,8 @@ export async function findInStore(
     contentTopics,
     pubsubTopic: messages.at(-1)?.pubsubTopic,
     timeStart: first - CLOCK_TOLERANCE,
-    timeEnd: (times.at(-1) ?? first) + CLOCK_TOLERANCE
+    timeEnd: (times.at(-1) ?? first) + CLOCK_TOLERANCE,
+    [DERIVED]: true
   }
   const { timeoutMs = MAX_LOOKUP_MS } = options
   const found = new Set<Uint8Array>()

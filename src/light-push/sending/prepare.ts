@@ -1,7 +1,14 @@
 import { whenReady } from '../../base/lib/async/when-ready.ts'
 import { copyBytes } from '../../base/lib/bytes.ts'
-import { assertObject, assertPositive, assertText } from '../../base/lib/checks.ts'
-import { fromMilliseconds, toNanoseconds } from '../../base/lib/time.ts'
+import {
+  assertBoolean,
+  assertKnownKeys,
+  assertObject,
+  assertPositive,
+  assertText,
+  definedOnly
+} from '../../base/lib/checks.ts'
+import { fromMilliseconds, toTimestamp } from '../../base/lib/time.ts'
 import type { Codec } from '../../base/message/codec.ts'
 import type { MaybeCodec } from '../../base/message/codec-types.ts'
 import { assertCodec, encodeContent } from '../../base/message/content.ts'
@@ -16,7 +23,7 @@ import type {
   PushSettings
 } from '../options.ts'
 import { assertProver } from '../proof.ts'
-import { warnAboutKeys, warnAboutMessage, warnAboutSwitch, warnAboutTimestamp } from '../slips.ts'
+import { assertNoSlip, warnAboutTimestamp } from '../slips.ts'
 
 const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
   'signal',
@@ -27,9 +34,16 @@ const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
   'maxAttempts',
   'retry',
   'redundancy',
-  'confirm',
-  'sender'
+  'confirm'
 ]
+
+/** For the names of `@waku/sdk`, and for fields of the message. */
+const CURES = {
+  autoRetry: 'retry',
+  numPeersToUse: 'redundancy',
+  timeout: 'timeoutMs',
+  ephemeral: 'pass it in the message'
+}
 
 /**
  * Checks the arguments of a push and copies the message, before any I/O.
@@ -73,12 +87,14 @@ export function checkMessage(
       "must be 'published' or 'stored'; 'stored' requires a non-ephemeral message and the `store` option, as in new LightPushClient(node, { store })"
     )
   }
-  warnAboutMessage(message, pubsubTopic)
-  if (options.sender === undefined) {
+  const { sender, ...given } = definedOnly(options)
+  assertKnownKeys(given, [...PUSH_OPTIONS, 'codec'], '', CURES)
+  assertBoolean('retry', options.retry)
+  // An outbox has checked its message, or an earlier release has accepted it.
+  if (sender === undefined) {
+    assertNoSlip(message, pubsubTopic)
     warnAboutTimestamp(copy, settings.now())
   }
-  warnAboutKeys(options, [...PUSH_OPTIONS, 'codec'], 'the push option ')
-  warnAboutSwitch('retry', options.retry)
   return copy
 }
 
@@ -125,7 +141,7 @@ export function copyMessage(message: OutgoingMessage, settings: PushSettings): W
     payload: copyBytes(payload),
     contentTopic,
     version,
-    timestamp: timestamp === undefined ? undefined : toNanoseconds(timestamp, 'message.timestamp'),
+    timestamp: timestamp === undefined ? undefined : toTimestamp(timestamp, 'message.timestamp'),
     meta: meta === undefined ? undefined : copyBytes(meta),
     ephemeral
   }
@@ -138,5 +154,6 @@ export function copyMessage(message: OutgoingMessage, settings: PushSettings): W
 
 /** Copies the options, including inherited ones, because the caller may reuse the object during the push. */
 export function copyOptions(options: PushOptions): PushOptions {
-  return Object.fromEntries(PUSH_OPTIONS.map((name) => [name, options[name]]))
+  const names = [...PUSH_OPTIONS, 'sender'] as const
+  return Object.fromEntries(names.map((name) => [name, options[name]]))
 }

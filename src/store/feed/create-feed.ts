@@ -137,7 +137,7 @@ function toList<T>(
     throw new InvalidArgumentError('initialPage', cure)
   }
   const fits = (one: DecodedMessage): boolean =>
-    (contentTopics.length === 0 || contentTopics.includes(one.contentTopic)) &&
+    (contentTopics?.includes(one.contentTopic) ?? true) &&
     (pubsubTopic ?? one.pubsubTopic) === one.pubsubTopic
   const messages = page.messages.toSorted(byHistoryOrder)
   // The page does not say why it is unverifiable, so it is asked for again at least once.

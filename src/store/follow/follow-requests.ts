@@ -198,7 +198,7 @@ export class FollowRequests {
     const { criteria } = this.#init
     return (
       (criteria.pubsubTopic ?? pubsubTopic) === pubsubTopic &&
-      (criteria.contentTopics.length === 0 || criteria.contentTopics.includes(contentTopic))
+      (criteria.contentTopics?.includes(contentTopic) ?? true)
     )
   }
 

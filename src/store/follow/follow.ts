@@ -138,11 +138,8 @@ export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undef
       )
     }
     assertMethod('filter', filter, 'subscribe')
-    if (criteria.contentTopics.length === 0) {
-      throw new InvalidArgumentError(
-        'filter',
-        'can only be used if criteria.contentTopics lists at least one topic'
-      )
+    if (criteria.contentTopics === undefined) {
+      throw new InvalidArgumentError('filter', 'can only be used with criteria.contentTopics')
     }
   }
 }
@@ -177,6 +174,7 @@ function findStart({ after, criteria, now }: FollowInit): Start {
  */
 async function* poll(init: FollowInit, window: FollowWindow, start: Start): Delivery {
   const { criteria, filter, onProgress, intervalMs = STORE_DEFAULTS.intervalMs } = init
+  const { contentTopics = [], pubsubTopic } = criteria
   const backoff = {
     minBackoffMs: intervalMs,
     maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs)
@@ -274,7 +272,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
         const live = filter && { isLive: news.isLive }
         const detail = { newest: window.newest, completeness, ...live }
         report(onProgress, { type: 'store:caught-up', detail })
-        const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
+        const topics = { contentTopics, pubsubTopic }
         subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
         const readsAgain = window.rewind(requests.dropped) || choice.moveOn()
         kind = readsAgain ? schedule.beginWhole() : await schedule.afterSuccess(toRestMs(settled))

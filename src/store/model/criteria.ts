@@ -1,9 +1,14 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { encodeText, toHex } from '../../base/lib/bytes.ts'
-import { assertText } from '../../base/lib/checks.ts'
+import { assertText, DERIVED } from '../../base/lib/checks.ts'
 import { groupBy } from '../../base/lib/group-by.ts'
-import { type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
-import { type NetworkConfig, toContentTopics, toPubsubTopic } from '../../base/message/topics.ts'
+import { type TimeInput, toNanoseconds, toTimestamp } from '../../base/lib/time.ts'
+import {
+  assertTopic,
+  type NetworkConfig,
+  toContentTopics,
+  toPubsubTopic
+} from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 
 /** Largest number of content topics in one request (13/WAKU2-STORE). */
@@ -12,8 +17,8 @@ const MAX_CONTENT_TOPICS = 10
 /** Selects the messages to read. With empty criteria, store nodes return their entire history. */
 export interface StoreCriteria {
   /**
-   * The content topics to match. You can list any number of them. An empty list matches all topics
-   * and prints a warning.
+   * The content topics to match. You can list any number of them. An empty list matches nothing,
+   * and sends no request. Omit the list to match all topics.
    */
   readonly contentTopics?: readonly string[] | undefined
   /** The pubsub topic (shard) to read from. By default, it is derived from each content topic. */
@@ -24,15 +29,14 @@ export interface StoreCriteria {
   readonly timeEnd?: TimeInput | undefined
 }
 
-/** The empty list of topics, where the library itself asks for all of them. Any other empty list gets a warning. */
-export const ALL_TOPICS: readonly string[] = []
-
 /** Validated criteria: unique sorted content topics, times in nanoseconds. */
 export interface Criteria {
-  readonly contentTopics: readonly string[]
+  /** Undefined for all topics. */
+  readonly contentTopics?: readonly string[]
   readonly pubsubTopic?: string
   readonly timeStart?: bigint
   readonly timeEnd?: bigint
+  readonly [DERIVED]?: true
 }
 
 /** Longest time range that nodes accept if both bounds are given: 24 hours, in nanoseconds (logos-delivery 0.39.1). */
@@ -49,6 +53,7 @@ export function isLongRange({
 /** The topics of one request. */
 export interface SubQuery {
   readonly pubsubTopic?: string
+  /** Empty for all topics, as on the wire. */
   readonly contentTopics: readonly string[]
 }
 
@@ -58,24 +63,21 @@ export interface SubQuery {
  * @throws an {@link InvalidArgumentError} naming the invalid field
  */
 export function normalizeCriteria(input: StoreCriteria): Criteria {
-  const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = input
+  const { contentTopics, pubsubTopic, timeStart, timeEnd } = input
+  const [check, toTime] = DERIVED in input ? [() => {}, toTimestamp] : [assertTopic, toNanoseconds]
   // Sorted, so that the same topics are always split into the same requests. Cursors are valid for the same request
   // only.
-  const topics = toContentTopics(contentTopics, pubsubTopic, 'criteria.contentTopics')
+  const topics = toContentTopics(contentTopics, pubsubTopic, 'criteria.contentTopics', check)
   if (pubsubTopic !== undefined) {
     assertText('criteria.pubsubTopic', pubsubTopic)
   }
-  const start = timeStart === undefined ? undefined : toNanoseconds(timeStart, 'criteria.timeStart')
-  const end = timeEnd === undefined ? undefined : toNanoseconds(timeEnd, 'criteria.timeEnd')
+  const start = timeStart === undefined ? undefined : toTime(timeStart, 'criteria.timeStart')
+  const end = timeEnd === undefined ? undefined : toTime(timeEnd, 'criteria.timeEnd')
   if (start !== undefined && end !== undefined && end < start) {
     throw new InvalidArgumentError('criteria.timeEnd', 'must not be before timeStart')
   }
-  return {
-    contentTopics: topics.length > 0 ? topics : ALL_TOPICS,
-    pubsubTopic,
-    timeStart: start,
-    timeEnd: end
-  }
+  const checked = { contentTopics: contentTopics && topics, pubsubTopic }
+  return { ...checked, timeStart: start, timeEnd: end, [DERIVED]: true }
 }
 
 /**
@@ -88,8 +90,8 @@ export function toSubQueries(
   { contentTopics, pubsubTopic }: Criteria,
   network: NetworkConfig
 ): SubQuery[] {
-  if (contentTopics.length === 0) {
-    return [{ pubsubTopic, contentTopics }]
+  if (contentTopics === undefined) {
+    return [{ pubsubTopic, contentTopics: [] }]
   }
   const groups = groupBy(
     contentTopics,
@@ -109,7 +111,7 @@ export function toSubQueries(
 
 /** A digest of everything that a position depends on: criteria, direction, and whether only hashes are requested. */
 export function digestCriteria(criteria: Criteria, forward: boolean, includeData: boolean): string {
-  const { contentTopics, pubsubTopic, timeStart, timeEnd } = criteria
+  const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = criteria
   return digest([
     includeData ? forward : Number(forward),
     pubsubTopic,

@@ -50,7 +50,8 @@ export interface MessagePage {
   readonly isUnverifiable?: true
   /**
    * The peer id of the store node that sent the page. If the page combines shards that were read
-   * from several nodes, this identifies one of those nodes.
+   * from several nodes, this identifies one of those nodes. It is empty, like `protocol`, if
+   * `contentTopics` is an empty list, because no node is asked then.
    */
   readonly peerId: string
   /** The id of the store protocol that was used to fetch this page. */

@@ -1,7 +1,7 @@
 import { fromBase64 } from '../../base/lib/base64url.ts'
 import { isBytes, isDate } from '../../base/lib/checks.ts'
 import { unwrap } from '../../base/lib/input.ts'
-import { type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
+import { type TimeInput, toNanoseconds, toTimestamp } from '../../base/lib/time.ts'
 import { MESSAGE_VERSION, toAnchor } from '../../base/message/anchor.ts'
 import type { DecodedMessage } from '../../base/message/decoded-message.ts'
 import { MESSAGE_HASH_BYTES } from '../../base/message/message.ts'
@@ -66,7 +66,7 @@ export function toPlace(target: DecodedTarget, side: number, parameter: string):
   } else {
     const { timestamp = 0n, messageHash, anchor } = Object(target) as SortKey & { anchor?: unknown }
     if (isBytes(messageHash) && messageHash.length === MESSAGE_HASH_BYTES) {
-      return placeAt({ timestamp: toNanoseconds(timestamp, parameter), messageHash }, side)
+      return placeAt({ timestamp: toTimestamp(timestamp, parameter), messageHash }, side)
     }
     if (typeof anchor === 'string') {
       return toPlace(anchor, side, parameter)

@@ -25,7 +25,7 @@ export function splitByShard(criteria: Criteria, network: NetworkConfig): Criter
 }
 
 export function hasTopics({ contentTopics, pubsubTopic }: Criteria): boolean {
-  return contentTopics.length > 0 || pubsubTopic !== undefined
+  return contentTopics !== undefined || pubsubTopic !== undefined
 }
 
 /**
@@ -60,7 +60,7 @@ export function withDoubt<Page extends MessagePage>(
 }
 
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */
-export function warnAboutUnserved({ pubsubTopic }: SubQuery): void {
+export function warnAboutUnserved({ pubsubTopic }: Criteria): void {
   warnOnce(
     `messages on some topics may be missing because no node reports serving ${pubsubTopic}; add a node that serves it, or correct the \`network\` option`
   )

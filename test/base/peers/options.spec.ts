@@ -57,9 +57,8 @@ describe('the options of service peers', () => {
     }
   })
 
-  it('warn if a comment hides the rest of a list that has only one line', async () => {
-    const warnings = await warningsOf(() => settingsOf({ serviceNodes: [`${A} # first, ${B}`] }))
-    expect(String(warnings)).to.include('the rest of that line was ignored')
+  it('refuse a comment that hides the rest of a list that has only one line', () => {
+    expect(() => settingsOf({ serviceNodes: [`${A} # first, ${B}`] })).to.throw('its own line')
   })
 
   it('take URLs and paths', () => {
@@ -145,17 +144,16 @@ describe('the options of service peers', () => {
     expect(parse(`${B}/client/${OTHER_ID}/p2p/${ID}`).peerId).to.equal(ID)
   })
 
-  it('keep a path whose peer id is empty or a placeholder, and warn that it checks no key', async () => {
-    for (const end of ['p2p/', 'P2P//', 'ipfs/', 'p2p//waku', 'p2p/%20', 'p2p/$ID', 'p2p/<id>']) {
-      const url = `${B}/secret/${end}`
-      const warnings = await warningsOf(() => {
-        const { multiaddr, peerId } = parse(url)
-        expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([new URL(url).href, undefined])
-      })
-      expect(String(warnings), url).to.include('identity is not verified').and.not.include('secret')
+  it('refuse a path whose peer id is empty or a placeholder', () => {
+    const ends = ['p2p/', 'P2P//', 'ipfs/', 'p2p//waku', 'p2p/%20', 'p2p/$ID', 'p2p/<id>']
+    for (const url of [...ends, 'p2p/undefined/waku'].map((end) => `${B}/secret/${end}`)) {
+      expect(() => parse(url), url).to.throw('peer id after /p2p/ is missing')
+      expect(() => settingsOf({ serviceNodes: [A, url] }), url)
+        .to.throw(/^(?!.*secret)/)
+        .that.includes({ code: 'ERR_INVALID_ARGUMENT', parameter: 'serviceNodes' })
     }
     for (const url of [B, `${B}/p2p`, `${B}/libp2p/`, `${B}/p2p/${ID}/`, `${B}/p2p/${ID}/p2p/`]) {
-      expect(await warningsOf(() => parse(url)), url).to.deep.equal([])
+      expect(settingsOf({ serviceNodes: [url] }).serviceNodes.map(parse), url).to.have.length(1)
     }
   })
 
@@ -177,16 +175,21 @@ describe('the options of service peers', () => {
     expect(() => settingsOf({ network: { maxMessageBytes: '1MiB' } })).to.throw('number of bytes')
   })
 
-  it('warn about an unknown option, with the right name', async () => {
-    const meanings = {
-      networkConfig: 'network',
-      bootstrapPeers: 'serviceNodes',
-      dialTimeout: 'dialTimeoutMs'
+  it('refuse an option that would be ignored or misread, and name the cure', () => {
+    for (const [options, cure] of [
+      [{ networkConfig: {} }, 'use network: { clusterId, shards }'],
+      [{ clusterId: 66 }, 'use network: { clusterId, shards }'],
+      [{ bootstrapPeers: [A] }, 'use serviceNodes instead'],
+      [{ dialTimeout: 1 }, 'dialTimeoutMs'],
+      [{ network: { clusterId: 1, shards: [0], maxMessageSize: 1 } }, 'maxMessageBytes'],
+      [{ allowPrivateAddresses: 'false' }, 'true or false, not a string'],
+      [{ discover: 'false' }, 'true or false, not a string']
+    ] as const) {
+      expect(() => settingsOf(options))
+        .to.throw(cure)
+        .that.includes({ code: 'ERR_INVALID_ARGUMENT' })
     }
-    for (const [name, meant] of Object.entries(meanings)) {
-      expect(String(await warningsOf(() => settingsOf({ [name]: 1 })))).to.include(`use ${meant}`)
-    }
-    expect(await warningsOf(() => settingsOf({ network: RAILGUN }))).to.deep.equal([])
+    expect(settingsOf({ network: RAILGUN, unset: undefined }).network).to.include({ clusterId: 5 })
   })
 
   it('get addresses that a browser can dial from the Railgun preset', async () => {

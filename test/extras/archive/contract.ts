@@ -162,7 +162,7 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
         ])
         expect(await walk({ pubsubTopic: '/waku/2/rs/66/2' })).to.deep.equal(['c'])
         expect(await walk({ contentTopics: ['/app/1/none/proto'] })).to.deep.equal([])
-        expect(await walk({ contentTopics: [] })).to.have.length(5)
+        expect(await walk({ contentTopics: [] })).to.deep.equal([])
       })
 
       it('continues after a position, even if no message is stored there', async () => {

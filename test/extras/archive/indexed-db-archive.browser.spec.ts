@@ -97,17 +97,23 @@ describe('createIndexedDbArchive', () => {
     expect(await failure(() => databases.archive(databases.name(), { signal }))).to.equal(reason)
   })
 
-  it('warns about slips of the app, but not about the timestamps of others', async () => {
+  it('refuses slips of the app, warns about odd names, and takes the timestamps of others', async () => {
     const warnings = await warningsOf(async () => {
-      const archive = await databases.archive('waku-light-test-slips\r', { timeout: 1 } as never)
+      const archive = await databases.archive('waku-light-test-slips\r')
       await archive.putMany([stored(1_700_000_000n, 'in seconds')])
-      await collect(archive.walk({ contentTopics: ['/app/1/a/proto\r'] }))
-      await archive.prune({ maxCount: 0, contentTopics: [] } as never)
+      await collect(archive.walk({ contentTopics: ['/app/1/a/proto\r', '/app/1/undefined/proto'] }))
+      for (const slip of [
+        () => databases.archive('waku-light-test-slips', { timeout: 1 } as never),
+        () => archive.prune({ maxCount: 0, contentTopics: [] } as never),
+        () => archive.prune({ before: BigInt(Date.now()) }),
+        () => collect(archive.walk({ timeStart: BigInt(Date.now()) }))
+      ]) {
+        await failureOf('ERR_INVALID_ARGUMENT', slip)
+      }
+      expect(await collect(archive.walk())).to.have.length(1)
     })
-    expect(warnings).to.have.length(4)
-    expect(warnings.join()).to.match(
-      /ignores the unknown option timeout;.*different database.*different topic.*all topics/
-    )
+    expect(warnings).to.have.length(2)
+    expect(warnings.join()).to.match(/different database.*different topic/)
   })
 
   describe('with another connection to the same database', () => {

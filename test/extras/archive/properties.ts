@@ -3,6 +3,8 @@ import fc from 'fast-check'
 import type { Archive, ArchiveCriteria } from 'waku-light/archive'
 import { toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
+import { DERIVED } from '../../../src/base/lib/checks.ts'
+import { toDate } from '../../../src/base/lib/time.ts'
 import { collect, hashesOf } from '../../helpers/collect.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import { stored } from './messages.ts'
@@ -35,7 +37,7 @@ const criteria: fc.Arbitrary<ArchiveCriteria> = fc
   })
   .map(({ times, ...rest }) => {
     const [timeStart, timeEnd] = times?.toSorted((a, b) => (a < b ? -1 : 1)) ?? []
-    return { ...rest, timeStart, timeEnd }
+    return { ...rest, timeStart, timeEnd, [DERIVED]: true } // The times are in 1970.
   })
 
 type Step =
@@ -79,12 +81,12 @@ class Model {
     return length - this.#messages.length
   }
 
-  walk({ contentTopics = [], pubsubTopic, ...rest }: ArchiveCriteria): string[] {
+  walk({ contentTopics, pubsubTopic, ...rest }: ArchiveCriteria): string[] {
     const { timeStart, timeEnd, after, direction } = rest
     const forward = direction === 'forward'
     const found = this.#messages.filter(
       (one) =>
-        (contentTopics.length === 0 || contentTopics.includes(one.contentTopic)) &&
+        (contentTopics?.includes(one.contentTopic) ?? true) &&
         (pubsubTopic === undefined || one.pubsubTopic === pubsubTopic) &&
         (timeStart === undefined || (one.timestamp ?? 0n) >= (timeStart as bigint)) &&
         (timeEnd === undefined || (one.timestamp ?? 0n) < (timeEnd as bigint)) &&
@@ -148,7 +150,7 @@ async function apply(archive: Archive, model: Model, step: Step): Promise<string
   } else if ('before' in step) {
     const { before } = step
     const removed = model.prune(({ timestamp = 0n }) => timestamp >= before)
-    expect(await archive.prune({ before })).to.equal(removed)
+    expect(await archive.prune({ before: toDate(before) })).to.equal(removed)
   } else {
     const { maxCount } = step
     const removed = model.prune((_, index, all) => index >= all.length - maxCount)

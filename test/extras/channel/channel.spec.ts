@@ -15,8 +15,8 @@ import { createMemoryChannelArchive } from '../../../src/extras/archive/memory-c
 import type { Sessions } from '../../../src/extras/channel/session/session.ts'
 import { serviceNodes } from '../../browser/service-nodes.ts'
 import type { ServiceNodes } from '../../browser/start-service-nodes.ts'
+import { unlessUnsent } from '../../helpers/collect.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
-import { warningsOf } from '../../helpers/warnings.ts'
 
 const hasIndexedDb = globalThis.indexedDB !== undefined
 
@@ -237,7 +237,7 @@ describe('openChannel', () => {
       await waitFor('an error', () => channel.status.error !== undefined)
       const sending = channel.send('hi').catch(({ message }) => message)
       const result = [channel.status.error?.message, await sending]
-      await warningsOf(() => channel.close()) // It may have to give the message up.
+      await channel.close().catch(unlessUnsent)
       return result
     }
     const { encode, decode } = text()

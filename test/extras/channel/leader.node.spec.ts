@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { StorageError } from 'waku-light/errors'
+import { failureOf } from '../../helpers/collect.ts'
 import { warningsOf } from '../../helpers/warnings.ts'
 import type { Tab } from './simulated-browser.ts'
 import { HOUR, MINUTE, SECOND, textsOf, World } from './simulated-world.ts'
@@ -145,13 +146,21 @@ describe('the tabs of a storage', () => {
     expect(world.connects).to.have.length(2)
   })
 
-  it('warn about names and settings that are probably slips', async () => {
-    for (const storage of ['chat\n', '"chat"', 'chat-undefined']) {
+  it('warn about odd names, and refuse those that are slips', async () => {
+    for (const storage of ['chat\n', '"chat"']) {
       expect(await warningsOf(() => world.open({ storage }))).to.have.length(1)
     }
     const tab = world.browser.openTab()
     expect(await warningsOf(() => world.open({}, tab))).to.deep.equal([])
-    expect(await warningsOf(() => world.open({ maxMessages: 5 }, tab))).to.match(/maxMessages/)
+    for (const [parameter, open] of Object.entries({
+      maxMessages: () => world.open({ maxMessages: 5 }, tab),
+      clock: () => world.open({ storage: 'other', clock: () => 1_700_000_000 }),
+      contentTopic: () => world.open({ storage: undefined }, tab, '/app/1/undefined/text')
+    })) {
+      expect(await failureOf('ERR_INVALID_ARGUMENT', open)).to.include({ parameter })
+    }
+    await world.open({ storage: 'small', maxMessages: 5 }, tab)
+    await world.open({ storage: 'small' }, tab)
     expect(await warningsOf(() => world.open({}, tab, '/app/1/chat/text\r'))).to.have.length(1)
   })
 })

@@ -4,7 +4,6 @@ import { ConnectionError } from 'waku-light/errors'
 import { toPubsubTopic } from 'waku-light/message'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { NETWORK } from '../../helpers/fake-peers.ts'
-import { warningsOf } from '../../helpers/warnings.ts'
 import { keepStores, openWith, refusePushes, test } from './owed-world.ts'
 import { HOUR, MINUTE, numbered, SECOND, TOPIC, textsOf, type World } from './simulated-world.ts'
 
@@ -142,8 +141,7 @@ describe('what a channel owes to the writer', () => {
     const chat = await openWith(world, { maxFinished: 3 }, { storage: undefined })
     await sendAll(world, chat, numbered('refused', 110))
     await world.pass(MINUTE)
-    await warningsOf(() => world.finish(chat.close()))
-    expect(chat.status.error?.message).to.match(/^110 messages are not stored/)
+    expect(String(await world.failure(chat.close()))).to.match(/: 110 messages are not stored/)
   })
 
   test('waits for room while messages leave, and refuses at once when they do not', async (world) => {

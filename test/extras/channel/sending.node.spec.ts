@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { json, text } from 'waku-light/channel'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
-import { warningsOf } from '../../helpers/warnings.ts'
+import { failureOf } from '../../helpers/collect.ts'
 import {
   DAY,
   HOUR,
@@ -198,7 +198,10 @@ describe('closing a channel without a storage', () => {
     const chat = await world.open({ storage: undefined, connect: () => new Promise(() => {}) })
     const id = await world.finish(chat.send('hello'))
     const startMs = world.time.nowMs
-    expect(await warningsOf(() => world.finish(chat.close()))).to.have.length(1)
+    const error = await failureOf('ERR_NOT_STORED', () => world.finish(chat.close()))
+    expect(error).to.equal(chat.status.error)
+    expect(error.message).to.contain('1 message is not stored')
+    await chat.close()
     expect(world.time.nowMs - startMs).to.be.within(5 * SECOND, 6 * SECOND)
     expect(chat.status.error).to.deep.include({ code: 'ERR_NOT_STORED', ids: [id] })
     expect(chat.messages[0]?.status).to.equal('failed')

@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { type Channel, text } from 'waku-light/channel'
 import { StorageFullError } from 'waku-light/errors'
-import { warningsOf } from '../../helpers/warnings.ts'
 import { openWith, refusePushes, test as testAlone } from './owed-world.ts'
 import { about, DELETED, deletion, signed, slow } from './related-texts.ts'
 import { shown, storedTexts } from './related-world.ts'
@@ -189,18 +188,17 @@ inBothRoles('deleting a message that has not left', (test) => {
     expect(published(world)).to.eql([...WRITTEN, 'ben-gone'])
   })
 
-  test('changes nothing without signatures, and warns', async (world, open) => {
+  test('is refused without signatures', async (world, open) => {
     goOffline(world)
     const chat = await open({ ...obeying, codec: text() })
     const id = await world.finish(chat.send('ann-post'))
-    const warnings = (kind: string) =>
-      warningsOf(() => world.finish(chat.send(`ann-${kind} ${kind} ${id}`)))
-    expect(await warnings('likes')).to.eql([])
+    await world.finish(chat.send(`ann-likes likes ${id}`))
     for (const kind of ['edits', 'deletes']) {
-      expect(String(await warnings(kind))).to.include('unsigned')
+      const error = await world.failure(chat.send(`ann-${kind} ${kind} ${id}`))
+      expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'options.codec' })
     }
     await goOnline(world)
-    expect(published(world)).to.eql(['ann-post', 'ann-likes', 'ann-edits', 'ann-deletes'])
+    expect(published(world)).to.eql(['ann-post', 'ann-likes'])
   })
 })
 

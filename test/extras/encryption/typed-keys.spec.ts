@@ -31,6 +31,7 @@ describe('keys as people paste them', () => {
 
   it('are refused with the cause', () => {
     expect(() => parseKey(formatKey(secret).slice(1))).to.throw('has 42 characters')
+    expect(() => parseKey('1f'.repeat(32).slice(0, 43))).to.throw('has 43 hex digits')
     expect(() => parseKey(`${formatKey(secret).slice(1)}…`)).to.throw('neither base64 nor hex')
     expect(() => encrypted(text(), { key: formatKey(secret) } as never)).to.throw('parseKey')
     expect(() => encrypted(text(), { key: Promise.resolve(secret) } as never)).to.throw('await')

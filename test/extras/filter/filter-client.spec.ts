@@ -468,7 +468,8 @@ describe('FilterClient, with scripted nodes', () => {
   describe('errors', () => {
     const invalid = [
       ['criteria', undefined],
-      ['criteria.contentTopics', { contentTopics: [] }],
+      ['criteria.contentTopics', { contentTopics: ['/app/1/undefined/proto'] }],
+      ['criteria.contentTopics', { contentTopics: undefined }],
       ['criteria.contentTopics', { contentTopics: 'x' }],
       ['criteria.contentTopics', { contentTopics: [TOPIC, 'x'] }],
       ['criteria.pubsubTopic', { contentTopics: [TOPIC], pubsubTopic: 5 }],

@@ -20,7 +20,7 @@ import { createRecord, createTree, type NodeTree } from '../../helpers/node-tree
 import { waitFor } from '../../helpers/wait-for.ts'
 import { recordLogger } from '../../helpers/warnings.ts'
 import { until } from '../../node/helpers/light-node.ts'
-import { startBlackHole, stopRawServers } from '../../node/helpers/raw-server.ts'
+import { closedPort, startBlackHole, stopRawServers } from '../../node/helpers/raw-server.ts'
 import { startScriptedNode, stopScriptedNodes } from '../../node/helpers/scripted-node.ts'
 
 const CLUSTER = { clusterId: 66, shards: [0] }
@@ -95,16 +95,26 @@ describe('discovery', () => {
   it('uses the nodes of the app first, and asks for no list until one has answered', async () => {
     const own = await listedNode()
     const network = await publish((await listedNode()).record)
-    const light = await start({ network, serviceNodes: own.node.multiaddrs })
+    const light = await start({ network, discover: true, serviceNodes: own.node.multiaddrs })
     await new LightPushClient(light).push(MESSAGE)
     expect(network.server.questions).to.deep.equal([])
     expect(light.connectedPeers).to.deep.equal([own.node.peerId])
   })
 
+  it('asks for no list if the app names its nodes, even if it names none', async () => {
+    const network = await publish((await listedNode()).record)
+    for (const serviceNodes of [[`ws://127.0.0.1:${await closedPort()}`], []]) {
+      const light = await start({ network, serviceNodes })
+      const result = await new LightPushClient(light).push(MESSAGE, { retry: false })
+      expect(result).to.include({ status: 'failed' })
+    }
+    expect(network.server.questions).to.deep.equal([])
+  })
+
   it('reports that the list cannot be read, and continues with the nodes of the app', async () => {
     const { node } = await listedNode()
     const network = await serve({ ...createTree('nodes.example', []), texts: new Map() })
-    const light = await start({ network, serviceNodes: node.multiaddrs })
+    const light = await start({ network, discover: true, serviceNodes: node.multiaddrs })
     const { discoveryError, status } = await until(
       light,
       (state) => state.discoveryError !== undefined

@@ -36,15 +36,15 @@ describe('slips in the input of a push or an outbox', () => {
     ).to.deep.equal([])
   })
 
+  it('takes a message from history, whatever its fields and its timestamp', async () => {
+    const stored = { messageHash: new Uint8Array(32), pubsubTopic: 'a', timestamp: 1_700_000_000n }
+    await warningsOf(() => push(stored, { unset: undefined }))
+  })
+
   for (const [warning, call] of Object.entries({
     'contentTopic contains stray': () => push({ contentTopic: '/app/1/a/proto\r' }),
     pubsubTopic: () => enqueue({}, { pubsubTopic: '/waku/2/rs/1/0 ' }),
-    milliseconds: () => push({ timestamp: BigInt(Date.now()) }),
-    'use the `timeoutMs` option': () => push({}, { timeout: 5 }),
-    'use the `proof` option': () => push({ rateLimitProof: Uint8Array.of(1) }),
-    'use the `pubsubTopic` option': () => enqueue({ pubsubTopic: '/waku/2/rs/1/0' }),
-    'retry should be true or false': () => push({}, { retry: 'false' }),
-    'like Date.now': () => enqueue({}, {}, { clock: () => 1_700_000_000 })
+    'by more than 20 s': () => push({ timestamp: new Date(1_700_000_000_000) })
   })) {
     it(`warns: ${warning}`, async () => {
       expect((await warningsOf(call)).join()).to.contain(warning)
@@ -53,6 +53,17 @@ describe('slips in the input of a push or an outbox', () => {
 
   for (const [problem, call] of Object.entries({
     LIGHT_PUSH_3: async () => client({ protocols: ['/vac/waku/lightpush/3.0.0'] }),
+    milliseconds: () => push({ timestamp: BigInt(Date.now()) }),
+    'use timeoutMs instead': () => push({}, { timeout: 5 }),
+    'pass it in the message': () => push({}, { ephemeral: true }),
+    'the `proof` option': () => push({ rateLimitProof: Uint8Array.of(1) }),
+    'pass it in the options': () => enqueue({ pubsubTopic: '/waku/2/rs/1/0' }),
+    'retry must be true or false': () => push({}, { retry: 'false' }),
+    'restamp must be true or false': () => enqueue({}, { restamp: '' }),
+    'like Date.now': () => enqueue({}, {}, { clock: () => 1_700_000_000 }),
+    'contentTopic contains "undefined"': () => push({ contentTopic: '/app/1/undefined/proto' }),
+    '[object Object]': () => enqueue({ contentTopic: '/app/1/[object Object]/proto' }),
+    'pass { signal }': () => push({}, AbortSignal.abort()),
     'await it': () => enqueue({}, {}, { proof: Promise.resolve() }),
     clock: () => enqueue({}, {}, { clock: Date.now() }),
     ordered: () => enqueue({}, { ordered: 'false' }),

@@ -4,8 +4,7 @@ import type { FilterState, FilterSubscription } from 'waku-light/filter'
 import { createResume, type Resume, type ResumeComponents } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import type { Stored } from '../../helpers/archive.ts'
-import { collect, failure } from '../../helpers/collect.ts'
-import { warningsOf } from '../../helpers/warnings.ts'
+import { collect, failure, failureOf } from '../../helpers/collect.ts'
 import { MINUTE_MS, START_MS, World } from './world.ts'
 
 /** A filter client with one subscription. */
@@ -324,13 +323,14 @@ describe('Resume.follow', () => {
     expect(await world.texts()).to.deep.equal(['pushed'])
   })
 
-  it('warns about slips that would otherwise go unnoticed', async () => {
-    const warnings = await warningsOf(async () => {
-      createResume({ archive: world.archive, filter }, { clock: () => START_MS / 1_000 })
-      await world.archive.close()
-      await failure(() => createResume(world.components()).follow(controller.signal as never))
-    })
-    expect(warnings.join()).to.match(/needs a store client.*milliseconds.*follow\(\{ signal/)
+  it('refuses slips that would otherwise go unnoticed', async () => {
+    for (const [parameter, slip] of Object.entries({
+      'components.store': () => createResume({ archive: world.archive, filter }),
+      clock: () => createResume(world.components(), { clock: () => START_MS / 1_000 }),
+      options: () => createResume(world.components()).follow(controller.signal as never)
+    })) {
+      expect(await failureOf('ERR_INVALID_ARGUMENT', slip)).to.include({ parameter })
+    }
   })
 
   it('does not subscribe if nodes must not learn the topics', async () => {

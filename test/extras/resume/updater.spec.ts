@@ -48,7 +48,7 @@ describe('ArchiveUpdater', () => {
     }
     const settings = toSettings(init, { windowMs: 1, clock: () => 2_000_000_000_000 })
     const context = createContext(init, settings, { onChange: () => {}, isFatal: () => true })
-    const scope = new Scope([], undefined)
+    const scope = new Scope(undefined, undefined)
     await catchUp(context, [scope], { signal })
     await archive.putMany(messages)
     pruning.before = (messages[400]?.timestamp ?? 0n) + SECOND / 2n

@@ -16,9 +16,12 @@ import { sqliteStorage } from 'waku-light/sqlite'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { replayId } from '../../../src/base/message/identity.ts'
 import { applyRetention } from '../../../src/extras/archive/retention.ts'
+import { openWithSettings } from '../../../src/extras/channel/calls/channel.ts'
+import { toSettings } from '../../../src/extras/channel/options.ts'
 import { toFileId } from '../../../src/extras/sqlite/file-lock.ts'
 import { findOpenFile } from '../../../src/extras/sqlite/open-file.ts'
 import { createSqliteArchive } from '../../../src/extras/sqlite/sqlite-archive.ts'
+import { createPusher } from '../../../src/light-push/pusher.ts'
 import { failureOf } from '../../helpers/collect.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { about, DELETED, deletion, signed } from '../channel/related-texts.ts'
@@ -67,6 +70,27 @@ describe('deleting from an SQLite file', () => {
 
   const isOnDisk = (data: string): boolean =>
     [path, `${path}-wal`].some((file) => existsSync(file) && readFileSync(file).includes(data))
+
+  it('opens and forgets a topic named "undefined" only if an earlier release has stored it', async () => {
+    const topic = '/app/1/undefined/text'
+    await failureOf('ERR_INVALID_ARGUMENT', () => open(topic))
+    expect(existsSync(path)).to.equal(false)
+    const connect = () => createLightNode({ serviceNodes: server.multiaddrs })
+    const node = await connect()
+    await createPusher(node, {}).push({ contentTopic: topic, payload: Uint8Array.of(65) })
+    await node.close()
+    const options = { codec: text(), storage: sqliteStorage(path), connect }
+    const earlier = await openWithSettings(topic, toSettings(topic, options))
+    await earlier.synced().finally(() => earlier.close())
+
+    const chat = await open(topic)
+    expect(chat.messages.map(({ data }) => data)).to.deep.equal(['A'])
+    await chat.synced()
+    await failureOf('ERR_INVALID_ARGUMENT', () => chat.send('B'))
+    await chat.close()
+    await forgetTopic(sqliteStorage(path), topic)
+    await failureOf('ERR_INVALID_ARGUMENT', () => open(topic))
+  })
 
   it('leaves no byte of a removed or cancelled message, also if the file is full or the node is gone', async () => {
     const chat = await open()

@@ -3,6 +3,7 @@ import { ClosedError, ConnectionError, NoUsablePeerError } from 'waku-light/erro
 import { LightPushClient, type PresenceStore, type PushOptions } from 'waku-light/light-push'
 import { StoreClient } from 'waku-light/store'
 import { LIGHT_PUSH_3_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import { DERIVED } from '../../../src/base/lib/checks.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { failureOf } from '../../helpers/collect.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
@@ -65,7 +66,8 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
       contentTopics: [outgoing.contentTopic],
       pubsubTopic: '/waku/2/rs/1/2',
       timeStart: timestamp - SLACK,
-      timeEnd: timestamp + SLACK
+      timeEnd: timestamp + SLACK,
+      [DERIVED]: true
     })
   })
 

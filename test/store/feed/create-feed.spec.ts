@@ -375,11 +375,11 @@ describe('createFeed', () => {
     for (const [args, cure] of [
       [[node, CRITERIA, { codec }], 'new StoreClient(node)'],
       [[store, CRITERIA.contentTopics, { codec }], '{ contentTopics: [topic] }'],
-      [[undefined, { contentTopic: 'a' }, { codec }], 'use contentTopics'],
+      [[undefined, { contentTopic: 'a' }, { codec }], 'use { contentTopics: [topic] }'],
       [[store, { ...CRITERIA, timeEnd: new Date() }, { codec }], 'timeEnd cannot be used'],
       [[store, CRITERIA], '{ codec: text() }'],
       [[store, CRITERIA, { codec: json }], 'codec must be an object, not a function'],
-      [[store, CRITERIA, { codec, size: 5 }], 'use the pageSize option'],
+      [[store, CRITERIA, { codec, size: 5 }], 'use pageSize instead'],
       [[store, CRITERIA, { codec, pageSize: 1_001 }], 'pageSize'],
       [[store, CRITERIA, { codec, strategy: sources }], 'create one with sources()'],
       [[store, CRITERIA, { codec, filter: node }], 'new FilterClient(node)'],

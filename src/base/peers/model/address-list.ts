@@ -1,4 +1,5 @@
-import { unwrap, warnOnce } from '../../lib/input.ts'
+import { InvalidArgumentError } from '../../../errors.ts'
+import { unwrap } from '../../lib/input.ts'
 
 /**
  * A quoted string, or else a comment of a shell or of JavaScript with the character before it.
@@ -29,7 +30,8 @@ export function splitAddresses(text: string): string[] {
 function removeComments(text: string): string {
   // Some people put a comment after each address, and all of them on one line.
   if (/^[^#/\n]*\/[^#\n]*[ ,;]#[^#\n]*[,;] ?(\/|wss?:)/m.test(text)) {
-    warnOnce('a # in an address list starts a comment, so the rest of that line was ignored')
+    const problem = 'has an address after a # comment; put each address on its own line'
+    throw new InvalidArgumentError('serviceNodes', problem)
   }
   return text.replace(QUOTED_OR_COMMENT, (_, quote?: string, quoted = '', before = '') =>
     quote === undefined ? `${before} ` : ` ${removeComments(quoted as string)} `

@@ -12,8 +12,8 @@ export type Network = NetworkConfig & {
    */
   readonly maxMessageBytes?: number | undefined
   /**
-   * The sources to discover service nodes from, such as {@link dnsList}. By default, only the
-   * `serviceNodes` that you pass are used.
+   * The sources to discover service nodes from, such as {@link dnsList}. If you pass
+   * `serviceNodes`, the sources are used only with `discover: true`.
    */
   readonly discovery?: readonly NodeSource[] | undefined
 }

@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { warnOnce } from '../../lib/input.ts'
+import { InvalidArgumentError } from '../../../errors.ts'
 
 /** A peer id of a secp256k1, Ed25519 or RSA key. */
 const WHOLE_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44})$/
@@ -7,11 +7,26 @@ const WHOLE_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44})$/
 /** After `/p2p/`, this tells a peer id, even a damaged one, from a folder's name, or a token. */
 const LIKE_ID = /^(16U|12D3K|bafz|k51q|kzwf|Qm.{38})|^.{0,4}(iu2HA|3KooW)/i
 
+/** A setting that is empty, missing or was not expanded makes such an address. */
+const EMPTY_ID = /\/(p2p|ipfs)\/(\W|$|undefined\b|null\b)/i
+const MISSING_PEER_ID = 'the peer id after /p2p/ is missing; check the setting that it comes from'
+
+/**
+ * Checks an address that the app has listed. Skipping it, like others that are malformed, could hide the mistake.
+ *
+ * @throws an {@link InvalidArgumentError} if it has no peer id after `/p2p/`
+ */
+export function assertNoEmptyPeerId(address: string): void {
+  if (EMPTY_ID.test(address) && !/\w{46}/.test(address)) {
+    throw new InvalidArgumentError('serviceNodes', `has an address in which ${MISSING_PEER_ID}`)
+  }
+}
+
 /**
  * Finds the peer id in the path of an address, however it is written. Otherwise a slip would make it an ordinary part of the path, and
  * the node's key would go unchecked. An id without `/p2p/` stays a part of the path, since it may be the client's own.
  *
- * @param refuse - called if the id is damaged, or if there are several
+ * @param refuse - called if the id is damaged or missing, or if there are several
  */
 export function findPathPeerId(
   path: string,
@@ -28,12 +43,8 @@ export function findPathPeerId(
       (id) => toUsualForm(id) ?? refuse('the peer id is malformed; copy the whole address again')
     )
   )
-  if (peerId === undefined && /\/(p2p|ipfs)\/(\W|$)/i.test(text)) {
-    // A setting that is empty or was not expanded makes such an address. But it may be a proxy's
-    // real path, so it is not refused.
-    warnOnce(
-      "an address has no peer id after /p2p/, so the node's identity is not verified; add the peer id"
-    )
+  if (peerId === undefined && EMPTY_ID.test(text)) {
+    refuse(MISSING_PEER_ID)
   }
   return other === undefined
     ? peerId

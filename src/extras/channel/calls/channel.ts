@@ -5,11 +5,11 @@ import {
   assertMethod,
   assertText
 } from '../../../base/lib/checks.ts'
-import { warnOnce } from '../../../base/lib/input.ts'
 import { Listeners } from '../../../base/lib/listeners.ts'
 import { mentionOffline } from '../../../base/lib/offline.ts'
 import { assertPlatform } from '../../../base/lib/platform.ts'
 import { toNanoseconds } from '../../../base/lib/time.ts'
+import { assertTopic } from '../../../base/message/topics.ts'
 import {
   ClosedError,
   hasErrorCode,
@@ -50,6 +50,7 @@ import { flush } from './flush.ts'
 import { getMessage } from './get-message.ts'
 import { History } from './history.ts'
 import { iterateNews } from './iterate-news.ts'
+import { assertStored, findMisbuiltName } from './misbuilt-names.ts'
 import { Relations } from './relations.ts'
 import { cancelMessage, removeMessage } from './removing.ts'
 import { listEntries, Sender } from './sender.ts'
@@ -87,7 +88,12 @@ export async function openChannel<T>(
   options: ChannelOptions<T>
 ): Promise<Channel<T>> {
   assertPlatform('AbortSignal.any')
-  return await openWithSettings(contentTopic, toSettings(contentTopic, options))
+  const settings = toSettings(contentTopic, options)
+  const error = findMisbuiltName(contentTopic, settings)
+  if (error !== undefined) {
+    await assertStored(error, contentTopic, settings)
+  }
+  return await openWithSettings(contentTopic, settings)
 }
 
 /** {@link openChannel}, after its arguments have been checked. */
@@ -138,7 +144,7 @@ class OpenChannel<T> implements Channel<T> {
   readonly #listeners = new Listeners<void>()
   readonly #closing = new AbortController()
   readonly #releasing = new AbortController()
-  #closed: Promise<void> | undefined
+  #closed: Promise<Error | undefined> | undefined
   #messages: readonly ChannelMessage<T>[] = []
   #status: ChannelStatus
 
@@ -233,6 +239,8 @@ class OpenChannel<T> implements Channel<T> {
 
   async send(data: T, options?: SendOptions): Promise<string> {
     const { ephemeral, key } = toSendOptions(options)
+    assertTopic(this.#context.topic.contentTopic, 'contentTopic')
+    assertTopic(this.#context.topic.pubsubTopic, 'pubsubTopic')
     if (this.#closed !== undefined) {
       throw new ClosedError('the channel')
     }
@@ -332,18 +340,19 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   async close(): Promise<void> {
-    this.#closed ??= this.#close()
-    await this.#closed
+    const isFirst = this.#closed === undefined
+    const loss = await (this.#closed ??= this.#close())
+    if (isFirst && loss !== undefined) {
+      throw loss
+    }
   }
 
-  async #close(): Promise<void> {
+  /** Resolves with an error if unsent messages are lost. */
+  async #close(): Promise<Error | undefined> {
     // Always awaits, so that `#closed` is set before a listener can call `close` again.
     const error = await (this.#context.settings.storage === undefined
       ? this.#sender.drain()
       : undefined)
-    if (error !== undefined) {
-      warnOnce(error.message)
-    }
     this.#end(this.#overlay.merge(), { ...this.#status, error })
     // Other tabs have to hear of a message that is being saved.
     await withDeadline('close', {}, SAVING_MS, async (ended) => {
@@ -352,6 +361,7 @@ class OpenChannel<T> implements Channel<T> {
     }).catch(() => {})
     this.#releasing.abort(new ClosedError('the channel'))
     await this.#session.leave()
+    return error
   }
 
   #end(messages: readonly ChannelMessage<T>[], status: ChannelStatus): void {

@@ -1,6 +1,6 @@
 import { withSignals } from '../../../base/lib/async/deadline.ts'
-import { warnOnce } from '../../../base/lib/input.ts'
 import type { WakuMessage } from '../../../base/message/message.ts'
+import { InvalidArgumentError } from '../../../errors.ts'
 import type { OutboxEntry, OutboxMessage, Relation } from '../../outbox/entry.ts'
 import { isUnpublished } from '../../outbox/withdrawals.ts'
 import type { ChannelContext } from '../context.ts'
@@ -52,6 +52,15 @@ export class Relations<T> {
   async describeNew(id: string, message: OutboxMessage): Promise<Relation | undefined> {
     const copy = structuredClone(message) as WakuMessage // A codec may change it.
     const content = await this.#context.decoder.decode(copy)
+    const { deletion } = this.#context.settings
+    if (
+      content?.about !== undefined &&
+      !content.signer?.length &&
+      deletion?.changeOf(content.data)
+    ) {
+      const problem = 'must sign edits and deletions; use encrypted(codec, { key, signingKey })'
+      throw new InvalidArgumentError('options.codec', problem)
+    }
     this.#view.decoded.set(id, content)
     return await this.describe(content)
   }
@@ -69,11 +78,6 @@ export class Relations<T> {
     const target = facts?.id ?? content.about
     const entry = outbox.get(target)
     const kind = settings.deletion?.changeOf(content.data)
-    if (kind !== undefined && !content.signer?.length) {
-      warnOnce(
-        'recipients ignore unsigned edits and deletions; use encrypted(codec, { key, signingKey })'
-      )
-    }
     if (entry !== undefined && toKey(entry) !== key) {
       return undefined
     }

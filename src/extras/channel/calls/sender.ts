@@ -144,9 +144,12 @@ export class Sender<T> {
 
   /** Gives unsent messages a last chance before their outbox is dropped. Returns an error that lists those that are lost. */
   async drain(): Promise<NotStoredError | undefined> {
-    const { outbox, stores, key } = this.#context
+    const { outbox, stores, tabs, key } = this.#context
+    // A node may have relayed a message, but said that it is not stored.
     const unsent = (): OutboxEntry[] =>
-      listEntries(this.#context).filter(({ state }) => state !== 'published' && state !== 'stored')
+      listEntries(this.#context).filter(({ state, reason }) =>
+        state === 'published' ? reason === 'absent' || reason === 'too-slow' : state !== 'stored'
+      )
     await withDeadline('close', {}, CLOSE_TIMEOUT_MS, (signal) =>
       this.#sends.run(async () => {
         outbox.retryNow()
@@ -166,7 +169,9 @@ export class Sender<T> {
       })
     }
     const ids = lost.map(({ id }) => id)
-    return ids.length > 0 || dropped ? toNotStoredError(ids, detail, dropped) : undefined
+    const cause = (tabs.state.error ?? tabs.state.topics[key]?.error)?.message ?? lost[0]?.detail
+    const reason = cause ? `${detail} (${cause})` : detail
+    return ids.length > 0 || dropped ? toNotStoredError(ids, reason, dropped) : undefined
   }
 
   /** Once the outbox has begun to save the message, nothing else may decide the outcome of the call. */

@@ -1,7 +1,7 @@
 import { SPREAD, type Spread } from '../../../light-push/sending/spread.ts'
 import { byTopic } from '../../archive/receipts.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
-import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
+import { createSettings, type OutboxComponents } from '../../outbox/options.ts'
 import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
 import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
@@ -24,7 +24,6 @@ export async function startSending(
   { connection, stores, tabs, now }: SendingComponents,
   init: ConnectionSettings
 ): Promise<DurableOutbox> {
-  checkClock(now)
   const { push } = connection
   // A refusal by a further node is no reason to log in again, so this goes straight to the node in use.
   const spread: Spread = (...args) => connection.clients.lightPush[SPREAD](...args)

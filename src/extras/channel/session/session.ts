@@ -1,7 +1,6 @@
 import type { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import type { Resolvers } from '../../../base/lib/async/resolvers.ts'
-import { warnOnce } from '../../../base/lib/input.ts'
-import { ClosedError, StorageError } from '../../../errors.ts'
+import { ClosedError, InvalidArgumentError, StorageError } from '../../../errors.ts'
 import { watchDeletion } from '../../lib/deletion-notice.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import type { Connector } from '../connector/connector.ts'
@@ -30,9 +29,16 @@ export interface Session {
   leave(): Promise<void>
 }
 
+/** The options that apply to all channels of a storage. */
+const SHARED_OPTIONS = ['maxMessages', 'maxAgeMs', 'maxBytes', 'proof', 'clock'] as const
+
 /** Settings of a session, taken from the channel that was opened first. */
 export type SessionInit = ConnectionSettings &
-  StoresInit & { readonly maxMessageBytes?: number | undefined }
+  StoresInit & {
+    readonly maxMessageBytes?: number | undefined
+    /** The app's options, without defaults. */
+    readonly given?: Partial<Record<(typeof SHARED_OPTIONS)[number], unknown>>
+  }
 
 type Parts = Omit<Session, 'leave'> & { readonly connection: Connection }
 
@@ -60,7 +66,7 @@ export const tabSessions: Sessions = /* @__PURE__ */ new Map()
 export async function joinSession(sessions: Sessions, init: SessionInit): Promise<Session> {
   const last = sessions.get(init.name)
   const session = last?.ending.signal.aborted === false ? last : startSession(sessions, init, last)
-  warnOfIgnored(session.init, init)
+  assertSameOptions(session.init, init)
   session.channels++
   const onClosed = (): void => {
     session.closed.resolve()
@@ -134,12 +140,16 @@ function startSession(
   return session
 }
 
-function warnOfIgnored(first: SessionInit, next: SessionInit): void {
-  for (const name of ['maxMessages', 'maxAgeMs', 'maxBytes', 'proof', 'clock'] as const) {
-    if (typeof first[name] !== 'function' && first[name] !== next[name]) {
-      warnOnce(
-        `channels with the same storage use the \`${name}\` option of the first channel opened; pass the same value to all of them`
-      )
+/** A channel may leave out an option of the storage, but a value that it passes must not be ignored. */
+function assertSameOptions(first: SessionInit, { given = {} }: SessionInit): void {
+  for (const name of SHARED_OPTIONS) {
+    if (
+      given[name] !== undefined &&
+      typeof first[name] !== 'function' &&
+      first[name] !== given[name]
+    ) {
+      const problem = 'must be the same for all open channels with the same storage'
+      throw new InvalidArgumentError(name, problem)
     }
   }
 }

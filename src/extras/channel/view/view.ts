@@ -1,5 +1,6 @@
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import type { Deadline } from '../../../base/lib/async/deadline.ts'
+import { DERIVED } from '../../../base/lib/checks.ts'
 import { earlier, later } from '../../../base/lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../../base/lib/time.ts'
 import { replayId } from '../../../base/message/identity.ts'
@@ -256,10 +257,8 @@ export class View<T> {
   ): AsyncIterable<ArchivedMessage> {
     const { stores, topic, signal } = this.#context
     const { contentTopic, pubsubTopic } = topic
-    return stores.archive.walk(
-      { contentTopics: [contentTopic], pubsubTopic, timeStart, timeEnd, direction },
-      { signal }
-    )
+    const criteria = { contentTopics: [contentTopic], pubsubTopic, [DERIVED]: true }
+    return stores.archive.walk({ ...criteria, timeStart, timeEnd, direction }, { signal })
   }
 
   async #decodeAndAdd(message: ArchivedMessage): Promise<void> {

@@ -1,6 +1,6 @@
 import { withDeadline } from '../../../base/lib/async/deadline.ts'
 import type { TimeRange } from '../../../base/lib/ranges.ts'
-import { fromMilliseconds, toNanoseconds } from '../../../base/lib/time.ts'
+import { fromMilliseconds, toTimestamp } from '../../../base/lib/time.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
 import type { CallOptions } from '../../../options.ts'
 import { type Context, toQuery } from '../context.ts'
@@ -37,8 +37,8 @@ export class DeprecatedCalls implements DeprecatedResumeMethods {
   async fillGap(
     ...[gap, options = {}]: Parameters<DeprecatedResumeMethods['fillGap']>
   ): Promise<ResumeResult> {
-    const from = toNanoseconds(gap?.from, 'gap.from')
-    const to = toNanoseconds(gap.to, 'gap.to')
+    const from = toTimestamp(gap?.from, 'gap.from')
+    const to = toTimestamp(gap.to, 'gap.to')
     const { store, nodes, updater } = this.#context
     if (to <= from) {
       throw new InvalidArgumentError('gap.to', 'must be after gap.from')
