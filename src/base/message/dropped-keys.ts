@@ -1,11 +1,11 @@
 // Readers never see the keys that a schema drops, so nobody would notice that they are public. Standard
 // Schema can't list them. And a key that its output lacks may still be needed, since it may be renamed.
 
-import { type SchemaIssue } from '../../errors.ts'
+import { InvalidArgumentError, type SchemaIssue } from '../../errors.ts'
 import { whenReady, withCatch } from '../lib/async/when-ready.ts'
 import { groupBy } from '../lib/group-by.ts'
 import type { SchemaResult, StandardSchema } from './schema.ts'
-import { listLeaves, watchReads } from './schema-probes.ts'
+import { listLeaves, OPAQUE, watchReads } from './schema-probes.ts'
 
 type Fields = Record<string, unknown>
 
@@ -54,8 +54,8 @@ export function withoutDroppedKeys(
 
   function* keepsOutput(fields: readonly Field[], value: unknown): Trials<boolean> {
     const before = listLeaves(output)
-    const leaves = before && toLeaves(yield* tryWith(fields, value))
-    if (before === undefined || leaves?.length !== before.length) {
+    const leaves = toLeaves(yield* tryWith(fields, value))
+    if (leaves?.length !== before.length) {
       return false
     }
     const changed = [...before.keys()].filter((index) => !Object.is(leaves[index], before[index]))
@@ -74,6 +74,10 @@ export function withoutDroppedKeys(
       (yield* keepsOutput(fields, ODD_VALUE)) &&
       (yield* keepsOutput(fields, undefined))
     ) {
+      if (listLeaves(output).includes(OPAQUE)) {
+        const problem = `has the key "${fields[0]?.key}", which the schema may not need; remove it, or give it a type in the schema`
+        throw new InvalidArgumentError('data', problem)
+      }
       fields.forEach(({ owner, key }) => delete owner[key])
       return []
     }

@@ -51,14 +51,15 @@ export function watchReads(data: unknown): Watched {
   }
 }
 
-/** Lists the keys and values of an output. Returns undefined if it has a function, or an instance that shows no field. */
-export function listLeaves(output: unknown): unknown[] | undefined {
+/** Stands for a part of an output whose content can't be seen: a function, or an instance that shows no field. */
+export const OPAQUE = /* @__PURE__ */ Symbol()
+
+/** Lists the keys and values of an output. */
+export function listLeaves(output: unknown): unknown[] {
   const leaves: unknown[] = []
-  let isOpaque = false
   const add = (value: unknown): void => {
     if (typeof value !== 'object' || value === null) {
-      isOpaque ||= typeof value === 'function'
-      leaves.push(value)
+      leaves.push(typeof value === 'function' ? OPAQUE : value)
     } else if (Symbol.iterator in value) {
       Array.from(value as Iterable<unknown>, add)
     } else if (isPlain(value)) {
@@ -75,14 +76,13 @@ export function listLeaves(output: unknown): unknown[] | undefined {
       ]
       const members = names.map((name): unknown => Reflect.get(value, name))
       const shown = members.filter((member) => typeof member !== 'function')
-      isOpaque ||= shown.length === 0
-      add(shown)
+      add(shown.length > 0 ? shown : OPAQUE)
     }
   }
   try {
     add(output)
   } catch {
-    return undefined // It is circular, or a getter has thrown.
+    return [OPAQUE] // It is circular, or a getter has thrown.
   }
-  return isOpaque ? undefined : leaves
+  return leaves
 }

@@ -130,6 +130,7 @@ describe('json with a schema that drops keys', () => {
       ada
     ],
     'a private field': [user.transform(({ nick }) => new Name(nick)), spread, ada],
+    'a method': [user.transform(({ nick }) => ({ greet: () => nick })), spread, ada],
     'a Map': [
       z.record(z.string(), user).transform((all) => new Map(Object.entries(all))),
       { a: spread },
@@ -176,6 +177,28 @@ describe('json with a schema that drops keys', () => {
       )
     }
   }
+
+  it("refuses a key that the schema reads, if its output doesn't show whether it is used", async () => {
+    class Secretive {
+      readonly #nick: unknown
+      constructor(nick: unknown) {
+        this.#nick = nick
+      }
+      greet() {
+        return this.#nick
+      }
+    }
+    const reading = z.union([z.strictObject({}), user])
+    for (const schema of [
+      reading.transform((post: Partial<typeof ada>) => ({ greet: () => post.nick })),
+      reading.transform((post: Partial<typeof ada>) => new Secretive(post.nick)),
+      reading.transform((post) => Object.assign(post, { self: post }))
+    ]) {
+      expect(await send(schema, ada)).to.equal(JSON.stringify(ada))
+      const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(schema, spread))
+      expect(error.message).to.contain('"token"').and.not.contain(token)
+    }
+  })
 
   it('stays synchronous, and runs the schema only a few times for a long list or a dictionary', () => {
     const many = Array.from({ length: 1_000 }, (_, index) => [`id${index}`, spread] as const)
