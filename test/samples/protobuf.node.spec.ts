@@ -57,6 +57,7 @@ describe('the protobuf sample of docs/your-data.md', () => {
     const { payload } = await codec.encode(Post.create(post))
     const { data } = await codec.decode({ contentTopic: '/a/1/b/c', payload: payload.slice() })
     expect(data).to.deep.equal({ ...post, text: '' })
+    expect((await codec.encode(post)).payload, 'without Post.create').to.deep.equal(payload)
   })
 
   it("exchanges lists of numbers with protobufjs, on a page without 'unsafe-eval'", async function () {

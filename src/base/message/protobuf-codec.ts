@@ -53,7 +53,9 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
     encode(data) {
       let payload: Uint8Array | undefined
       try {
-        const encoded = isProtobufjsType(type) ? encodeWhole(type, data) : type.encode(data)
+        const encoded = isProtobufjsType(type)
+          ? encodeWhole(type, data)
+          : type.encode(withDefaults(type, data))
         payload = isBytes(encoded) ? encoded : encoded?.finish?.()
       } catch (cause) {
         throw new InvalidArgumentError('data', `cannot be encoded: ${String(cause)}`, { cause })
@@ -74,4 +76,9 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
       return whenReady(type.decode(payload), (data) => ({ data }))
     }
   }
+}
+
+/** ts-proto would write a missing string as 'undefined'. Its `fromPartial` fills in the defaults. */
+function withDefaults(type: object, data: unknown): unknown {
+  return (type as { fromPartial?(data: unknown): unknown }).fromPartial?.(data) ?? data
 }
