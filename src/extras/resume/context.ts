@@ -1,5 +1,5 @@
 import { spanRanges } from '../../base/lib/ranges.ts'
-import { type StoreCriteria } from '../../store/model/criteria.ts'
+import type { StoreCriteria } from '../../store/model/criteria.ts'
 import type { WalkOptions } from '../../store/options.ts'
 import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { ClockSkew } from './clock-skew.ts'

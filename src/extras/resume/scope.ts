@@ -9,7 +9,7 @@ import {
   type TimeRange
 } from '../../base/lib/ranges.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import { type Criteria } from '../../store/model/criteria.ts'
+import type { Criteria } from '../../store/model/criteria.ts'
 import type { ArchivedMessage, Coverage } from '../archive/archive.ts'
 import { PROPAGATION } from './network-time.ts'
 
