@@ -123,6 +123,7 @@ module.exports = {
           '^src/(errors|index|.+/index)\\.ts$',
           '^src/base/lib/async/(clock|deadline)\\.ts$',
           '^src/base/lib/shared-texts\\.ts$',
+          '^src/node/proxy\\.ts$',
           '^src/extras/key-file/key-text\\.ts$'
         ]
       }

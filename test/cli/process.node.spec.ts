@@ -60,6 +60,13 @@ describe('waku-light with a long history, and as a process [slow]', () => {
     expect(stderr).to.match(/\ngone\n$/)
   })
 
+  it('does not check a node around a proxy', async () => {
+    const proxy = { NODE_USE_ENV_PROXY: '1', http_proxy: 'http://127.0.0.1:1', no_proxy: '' }
+    const { code, stdout, stderr } = await startShell('waku check', { ...env, ...proxy }).ended
+    expect({ code, stdout }).to.deep.equal({ code: 2, stdout: '' })
+    expect(stderr).to.contain('would bypass')
+  })
+
   it('flushes its output into a slow pipe', async () => {
     const line = `waku history ${TOPIC} --limit 500 | { read -r first; sleep 0.3; wc -l; }`
     expect(await startShell(line, env).ended).to.include({ code: 0, stdout: '499\n' })

@@ -1,4 +1,5 @@
 import { createLightNode } from '../../node/index.ts'
+import { hasProxy } from '../../node/proxy.ts'
 import type { Context } from '../context.ts'
 import { EXIT, UsageError } from '../failures.ts'
 import type { CommandLine } from '../flags.ts'
@@ -20,6 +21,9 @@ export async function check(context: Context): Promise<number> {
   ])
   if (target.addresses.length === 0) {
     throw new UsageError('the check command needs the address of a node')
+  }
+  if (hasProxy()) {
+    throw new UsageError('the check command would bypass your proxy; run it without one')
   }
   const exitCodes: number[] = []
   for (const address of withoutSpareTcp(target.addresses)) {
