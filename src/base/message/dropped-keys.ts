@@ -14,6 +14,7 @@ interface Field {
   readonly owner: Fields
   readonly key: string
   readonly path: string
+  readonly isInOutput: boolean
 }
 
 /** Yields a value to validate, and gets the result, or undefined if the schema throws. */
@@ -22,8 +23,12 @@ type Trials<T> = Generator<unknown, T, SchemaResult<unknown> | undefined>
 /** Without a limit, a dictionary that is turned into a list could take quadratic time. */
 const MAX_TRIALS = 200
 
+/** Starts each path, so that no text of a user looks like one. */
+const ROOT = '\0'
+
 /** A schema that uses a key either refuses this value, or gives another output. */
-const ODD_VALUE = [{ '': null }]
+const toOddValue = ({ path }: Field): unknown => [{ '': path }]
+const isLeft = ({ owner, key }: Field): boolean => Object.hasOwn(owner, key)
 
 /** Removes the keys that make no difference to the schema's output. Returns a promise only if the schema does. */
 export function withoutDroppedKeys(
@@ -36,31 +41,32 @@ export function withoutDroppedKeys(
   if (missing.length === 0) {
     return encoded
   }
+  const watched = watchReads(data)
   let left = MAX_TRIALS
 
   /** Runs the schema on a copy of the data in which these fields have another value. */
   function* tryWith(
     fields: readonly Field[],
-    value: unknown,
+    toValue: (field: Field) => unknown,
     replacer?: (key: string, value: unknown) => unknown
   ): Trials<SchemaResult<unknown> | undefined> {
     const values = fields.map(({ owner, key }) => owner[key])
-    fields.forEach(({ owner, key }) => (owner[key] = value))
+    fields.forEach((field) => (field.owner[field.key] = toValue(field)))
     const copy: unknown = JSON.parse(JSON.stringify(data, replacer))
     fields.forEach(({ owner, key }, index) => (owner[key] = values[index]))
     left--
     return yield copy
   }
 
-  function* keepsOutput(fields: readonly Field[], value: unknown): Trials<boolean> {
+  function* keepsOutput(fields: readonly Field[], toValue: typeof toOddValue): Trials<boolean> {
     const before = listLeaves(output)
-    const leaves = toLeaves(yield* tryWith(fields, value))
+    const leaves = toLeaves(yield* tryWith(fields, toValue))
     if (leaves?.length !== before.length) {
       return false
     }
     const changed = [...before.keys()].filter((index) => !Object.is(leaves[index], before[index]))
     // A default such as a random id or the time differs in every run.
-    const after = changed.length > 0 ? toLeaves(yield* tryWith([], undefined)) : before
+    const after = changed.length > 0 ? toLeaves(yield* tryWith([], toValue)) : before
     return changed.every((index) => after !== undefined && after[index] !== before[index])
   }
 
@@ -71,11 +77,16 @@ export function withoutDroppedKeys(
     const mayTry = left > 0 && fields.length > 0
     if (
       mayTry &&
-      (yield* keepsOutput(fields, ODD_VALUE)) &&
-      (yield* keepsOutput(fields, undefined))
+      (yield* keepsOutput(fields, toOddValue)) &&
+      (yield* keepsOutput(fields, () => undefined))
     ) {
       if (listLeaves(output).includes(OPAQUE)) {
-        const problem = `has the key "${fields[0]?.key}", which the schema may not need; remove it, or give it a type in the schema`
+        // A method may use these keys. That is likely only if the schema knows their names.
+        const unnamed = fields.find(({ owner }) => !watched.readsByName(owner))
+        if (unnamed === undefined) {
+          return fields
+        }
+        const problem = `has the key "${unnamed.key}", which the schema may not need; remove it, or show it in a field or a getter of the schema's output`
         throw new InvalidArgumentError('data', problem)
       }
       fields.forEach(({ owner, key }) => delete owner[key])
@@ -91,26 +102,31 @@ export function withoutDroppedKeys(
   }
 
   function* removeAll(): Trials<string> {
-    const watched = watchReads(data)
     if (!watched.removeUnread(yield watched.value)) {
       data = JSON.parse(encoded) // The schema may have frozen it.
       missing = listMissing(data, output)
     }
     // A union, a `preprocess` or arktype also reads keys that it then drops.
-    let fields = missing.filter(({ owner, key }) => Object.hasOwn(owner, key))
-    while (fields.length > 0) {
-      const groups = groupBy(fields, ({ path }) => path)
-      const samples = Array.from(groups.values(), ([first]) => first as Field)
-      // Most renamed keys have a type, so one short run finds them all.
-      const { issues = [] } = (yield* tryWith(samples, ODD_VALUE, shortenList)) ?? {}
-      const refused = new Set(issues.map(({ path = [] }) => toPath(path)))
-      const doubtful = [...groups].flatMap(([path, group]) => (refused.has(path) ? [] : [group]))
-      const needed = fields
-        .filter(({ path }) => refused.has(path))
-        .concat(yield* removeAmong(doubtful))
-      fields = []
-      for (const { owner, key, path } of needed) {
-        listMissing(owner[key], undefined, path, fields)
+    const read = missing.filter(isLeft)
+    // In a list of a union, one item may drop a key that the next one keeps.
+    const rounds = [...groupBy(read, ({ isInOutput }) => isInOutput).values()]
+    for (const fields of rounds) {
+      const samples = group(fields, 'path').map(([first]) => first as Field)
+      // A renamed key is either refused or passed on, so one short run finds most of them.
+      const result = yield* tryWith(samples, toOddValue, shortenList)
+      const used = new Set(result?.issues?.map(({ path = [] }) => toPath(path)) ?? toLeaves(result))
+      let doubtful = fields.filter(({ path }) => !used.has(path))
+      // The entries of a dictionary have different paths, but the same keys.
+      if (group(doubtful, 'key').length < group(doubtful, 'path').length) {
+        doubtful = yield* removeAmong(group(doubtful, 'key'))
+      }
+      yield* removeAmong(group(doubtful, 'path'))
+      const nested: Field[] = []
+      for (const { owner, key, path } of fields.filter(isLeft)) {
+        listMissing(owner[key], undefined, path, nested)
+      }
+      if (nested.length > 0) {
+        rounds.push(nested)
       }
     }
     return JSON.stringify(data)
@@ -126,20 +142,39 @@ export function withoutDroppedKeys(
 }
 
 /** Lists the outermost keys of the input that the output lacks, or in which it has another value. */
-function listMissing(input: unknown, output: unknown, path = '', fields: Field[] = []): Field[] {
+function listMissing(input: unknown, output: unknown, path = ROOT, fields: Field[] = []): Field[] {
   if (typeof input === 'object' && input !== null) {
     const [owner, others] = [input, Object(output)] as [Fields, Fields]
     const isList = Array.isArray(input)
     for (const key of Object.keys(input)) {
       const isNested = typeof owner[key] === 'object' && owner[key] !== null
-      if (!isList && (isNested ? !Object.hasOwn(others, key) : owner[key] !== others[key])) {
-        fields.push({ owner, key, path: `${path}.${key}` })
+      const isInOutput = Object.hasOwn(others, key)
+      if (!isList && !(isNested ? isInOutput : isSame(owner[key], others[key]))) {
+        fields.push({ owner, key, path: `${path}.${key}`, isInOutput })
       } else if (isNested) {
         listMissing(owner[key], others[key], isList ? path : `${path}.${key}`, fields)
       }
     }
   }
   return fields
+}
+
+/** True if the output is the input, or was only converted to a number, a `Date` or the like. */
+function isSame(input: unknown, output: unknown): boolean {
+  if (output instanceof Date) {
+    return new Date(input as string).getTime() === output.getTime()
+  }
+  return (
+    input === output ||
+    withCatch(
+      () => String(input) === String(output),
+      () => false
+    )
+  )
+}
+
+function group(fields: readonly Field[], by: 'key' | 'path'): Field[][] {
+  return [...groupBy(fields, (field) => field[by]).values()]
 }
 
 function shortenList(_key: string, value: unknown): unknown {
@@ -152,5 +187,5 @@ function toLeaves(result: SchemaResult<unknown> | undefined): unknown[] | undefi
 
 function toPath(steps: NonNullable<SchemaIssue['path']>): string {
   const keys = Array.from(steps, (step) => (typeof step === 'object' ? step.key : step))
-  return keys.map((key) => (typeof key === 'string' ? `.${key}` : '')).join('')
+  return ROOT + keys.map((key) => (typeof key === 'string' ? `.${key}` : '')).join('')
 }

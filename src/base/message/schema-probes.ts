@@ -8,6 +8,8 @@ export interface Watched {
   readonly value: unknown
   /** Deletes the other keys from the data. Returns false instead if the schema has failed, or has tried to change the data. */
   removeUnread(result: SchemaResult<unknown> | undefined): boolean
+  /** True if the schema has asked this object only for keys whose names it knows. */
+  readsByName(owner: object): boolean
 }
 
 export function watchReads(data: unknown): Watched {
@@ -37,6 +39,7 @@ export function watchReads(data: unknown): Watched {
     typeof value === 'object' && value !== null ? new Proxy(value, handler) : value
   return {
     value: watch(data),
+    readsByName: (owner) => reads.get(owner) instanceof Set,
     removeUnread(result) {
       if (result === undefined || result.issues || isChanged) {
         return false
@@ -51,7 +54,7 @@ export function watchReads(data: unknown): Watched {
   }
 }
 
-/** Stands for a part of an output whose content can't be seen: a function, or an instance that shows no field. */
+/** Stands for a part of an output whose content can't be seen: a function, or a method, which may use a private field. */
 export const OPAQUE = /* @__PURE__ */ Symbol()
 
 /** Lists the keys and values of an output. */
@@ -70,13 +73,7 @@ export function listLeaves(output: unknown): unknown[] {
     } else if ('toJSON' in value) {
       leaves.push(JSON.stringify(value))
     } else {
-      const names = [
-        ...Object.keys(value),
-        ...Object.getOwnPropertyNames(Object.getPrototypeOf(value))
-      ]
-      const members = names.map((name): unknown => Reflect.get(value, name))
-      const shown = members.filter((member) => typeof member !== 'function')
-      add(shown.length > 0 ? shown : OPAQUE)
+      add(listMembers(value).map((name): unknown => Reflect.get(value, name)))
     }
   }
   try {
@@ -85,4 +82,10 @@ export function listLeaves(output: unknown): unknown[] {
     return [OPAQUE] // It is circular, or a getter has thrown.
   }
   return leaves
+}
+
+/** Lists the fields, getters and methods of an instance, including inherited ones. */
+function listMembers(owner: object): string[] {
+  const names = Object.getOwnPropertyNames(owner).filter((name) => name !== 'constructor')
+  return isPlain(owner) ? names : names.concat(listMembers(Object.getPrototypeOf(owner) as object))
 }

@@ -65,6 +65,15 @@ describe('json with a schema that drops keys', () => {
       return this.#text
     }
   }
+  class Id {
+    readonly #id: unknown
+    constructor(id: unknown) {
+      this.#id = id
+    }
+    toString() {
+      return String(this.#id)
+    }
+  }
 
   /** Each schema, the data that is passed, and the data that has to be sent. */
   const SCHEMAS: Record<string, readonly [StandardSchema, unknown, unknown]> = {
@@ -141,6 +150,31 @@ describe('json with a schema that drops keys', () => {
       { at: new Date(0), token },
       { at: new Date(0) }
     ],
+    'an id with a fallback': [
+      z.object({
+        id: z
+          .string()
+          .catch('')
+          .transform((id) => new Id(id))
+      }),
+      { id: '7', token },
+      { id: '7' }
+    ],
+    'a key that only one member of a union has': [
+      z.array(
+        z.union([
+          z.object({
+            id: z
+              .string()
+              .regex(/\d/)
+              .transform((id) => [id])
+          }),
+          user
+        ])
+      ),
+      [{ id: '5' }, { id: token }],
+      [{ id: '5' }, {}]
+    ],
     'a loose part of arktype': [
       type({ user: { nick: 'string' }, n: 'string.numeric.parse', '+': 'delete' }),
       { user: spread, n: '1', token },
@@ -200,11 +234,44 @@ describe('json with a schema that drops keys', () => {
     }
   })
 
+  it('never drops a key that a class may keep in a private field', async () => {
+    class Labelled extends Id {
+      readonly label = 'id'
+    }
+    const wrap = (id: z.ZodType) => z.object({ id }).transform((post) => new Labelled(post.id))
+    for (const id of [z.unknown().optional(), z.string().catch('')]) {
+      expect(await send(wrap(id), { id: 'a', token })).to.equal('{"id":"a"}')
+    }
+    const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(wrap(z.json()), { id: ada }))
+    expect(error.message).to.contain('"nick"').and.contain('getter')
+  })
+
+  it('drops a key from every entry of a large dictionary, although the schema reads it', async () => {
+    const entry = z.object({ nick: z.string().catch('') }).transform(({ nick }) => ({ name: nick }))
+    const schema = z.record(z.string(), z.union([z.strictObject({}), entry]))
+    const each = (value: object) => ({ ...Array.from({ length: 150 }, () => value) })
+    expect(await send(schema, each(spread))).to.equal(JSON.stringify(each(ada)))
+  })
+
+  it('runs the schema once if it only converts values', async () => {
+    let runs = 0
+    const post = z.object({ at: z.coerce.date(), ms: z.coerce.date(), n: z.coerce.number() })
+    await send(
+      post.refine(() => ++runs),
+      { at: new Date(0), ms: 5, n: '5' }
+    )
+    expect(runs).to.equal(1)
+  })
+
   it('stays synchronous, and runs the schema only a few times for a long list or a dictionary', () => {
     const many = Array.from({ length: 1_000 }, (_, index) => [`id${index}`, spread] as const)
     for (const [schema, data] of [
       [z.array(renamed), many.map(() => spread)],
-      [z.record(z.string(), renamed).transform(Object.values), Object.fromEntries(many)]
+      [z.record(z.string(), renamed).transform(Object.values), Object.fromEntries(many)],
+      [
+        z.record(z.string(), z.unknown()).transform(Object.entries),
+        Object.fromEntries(many.map(([id]) => [id, 'Ada']))
+      ]
     ] as const) {
       let runs = 0
       const counted = z.preprocess((value) => (runs++, value), schema)
