@@ -9,6 +9,7 @@ import { createLightNode } from 'waku-light/node'
 import { generateSampleTypes } from '../../scripts/lib/sample-types.ts'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { failureOf } from '../helpers/collect.ts'
 import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { serveStrictPage } from '../helpers/test-page.ts'
 import { readSample } from './recipes.ts'
@@ -57,7 +58,21 @@ describe('the protobuf sample of docs/your-data.md', () => {
     const { payload } = await codec.encode(Post.create(post))
     const { data } = await codec.decode({ contentTopic: '/a/1/b/c', payload: payload.slice() })
     expect(data).to.deep.equal({ ...post, text: '' })
-    expect((await codec.encode(post)).payload, 'without Post.create').to.deep.equal(payload)
+  })
+
+  it("refuses a missing string, which ts-proto would send as 'undefined'", async () => {
+    const folder = generate('syntax = "proto3"; message Post { string text = 1; Post parent = 2; }')
+    const { Post } = await import(pathToFileURL(join(folder, 'generated/post.ts')).href)
+    for (const data of [{}, { text: 'a', parent: {} }, 'hello', Promise.resolve({ text: 'a' })]) {
+      await failureOf('ERR_INVALID_ARGUMENT', () => protobuf(Post).encode(data))
+    }
+    const converting = protobuf({ ...Post, encode: (text) => Post.encode({ text }) })
+    for (const [codec, data, text] of [
+      [protobuf(Post), { text: 'undefined' }, 'undefined'],
+      [converting, 'hello', 'hello']
+    ] as const) {
+      expect(Post.decode((await codec.encode(data)).payload).text).to.equal(text)
+    }
   })
 
   it("exchanges lists of numbers with protobufjs, on a page without 'unsafe-eval'", async function () {

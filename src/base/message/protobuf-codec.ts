@@ -53,10 +53,7 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
     encode(data) {
       let payload: Uint8Array | undefined
       try {
-        const encoded = isProtobufjsType(type)
-          ? encodeWhole(type, data)
-          : type.encode(withDefaults(type, data))
-        payload = isBytes(encoded) ? encoded : encoded?.finish?.()
+        payload = finish(isProtobufjsType(type) ? encodeWhole(type, data) : type.encode(data))
       } catch (cause) {
         throw new InvalidArgumentError('data', `cannot be encoded: ${String(cause)}`, { cause })
       }
@@ -64,6 +61,12 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
         throw new InvalidArgumentError(
           'type.encode',
           'must return a Uint8Array or a protobuf Writer'
+        )
+      }
+      if (lacksString(type, data, payload)) {
+        throw new InvalidArgumentError(
+          'data',
+          "lacks a string field; build it with the type's create()"
         )
       }
       return { payload: copyBytes(payload) } // Some encoders reuse their buffer.
@@ -78,7 +81,17 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
   }
 }
 
-/** ts-proto would write a missing string as 'undefined'. Its `fromPartial` fills in the defaults. */
-function withDefaults(type: object, data: unknown): unknown {
-  return (type as { fromPartial?(data: unknown): unknown }).fromPartial?.(data) ?? data
+type TsProtoType = ProtobufType<unknown> & { fromPartial?(data: unknown): unknown }
+
+function finish(encoded: ReturnType<ProtobufType<unknown>['encode']>): Uint8Array {
+  return isBytes(encoded) ? encoded : encoded?.finish?.()
+}
+
+/** ts-proto writes a missing string as 'undefined'. If `fromPartial` removes that text, the user didn't write it. */
+function lacksString(type: TsProtoType, data: unknown, payload: Uint8Array): boolean {
+  const hasText = (bytes: Uint8Array): boolean =>
+    new TextDecoder().decode(bytes).includes('\tundefined') // 9 is its length.
+  return (
+    !!type.fromPartial && hasText(payload) && !hasText(finish(type.encode(type.fromPartial(data))))
+  )
 }
