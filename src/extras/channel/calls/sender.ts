@@ -160,7 +160,7 @@ export class Sender<T> {
     const forgotten = await readForgotten(stores.archive, key)
     const dropped = forgotten?.isLost ? forgotten : undefined
     const lost = unsent()
-    const detail = 'the channel was closed and has no storage in which to keep unsent messages'
+    const detail = 'the channel has no storage, and was closed before a node confirmed delivery'
     for (const entry of lost.filter((one) => !isFinished(one))) {
       this.#view.list.setEntry({
         ...entry,
