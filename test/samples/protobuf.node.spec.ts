@@ -64,14 +64,14 @@ describe('the protobuf sample of docs/your-data.md', () => {
     const folder = generate('syntax = "proto3"; message Post { string text = 1; Post parent = 2; }')
     const { Post } = await import(pathToFileURL(join(folder, 'generated/post.ts')).href)
     for (const data of [{}, { text: 'a', parent: {} }, 'hello', Promise.resolve({ text: 'a' })]) {
-      await failureOf('ERR_INVALID_ARGUMENT', () => protobuf(Post).encode(data))
+      await failureOf('ERR_INVALID_ARGUMENT', () => protobuf(Post).encode(data as never))
     }
     const converting = protobuf({ ...Post, encode: (text) => Post.encode({ text }) })
     for (const [codec, data, text] of [
       [protobuf(Post), { text: 'undefined' }, 'undefined'],
       [converting, 'hello', 'hello']
     ] as const) {
-      expect(Post.decode((await codec.encode(data)).payload).text).to.equal(text)
+      expect(Post.decode((await codec.encode(data as never)).payload).text).to.equal(text)
     }
   })
 

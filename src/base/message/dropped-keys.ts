@@ -149,7 +149,7 @@ function listMissing(input: unknown, output: unknown, path = ROOT, fields: Field
     for (const key of Object.keys(input)) {
       const isNested = typeof owner[key] === 'object' && owner[key] !== null
       const isInOutput = Object.hasOwn(others, key)
-      if (!isList && !(isNested ? isInOutput : isSame(owner[key], others[key]))) {
+      if (!isList && !(isInOutput && (isNested || isSame(owner[key], others[key])))) {
         fields.push({ owner, key, path: `${path}.${key}`, isInOutput })
       } else if (isNested) {
         listMissing(owner[key], others[key], isList ? path : `${path}.${key}`, fields)
