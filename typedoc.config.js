@@ -38,8 +38,6 @@ export default {
     'ChannelArchive',
     'ChannelArchiveInit',
 
-    'DeprecatedPushProgress',
-
     'ErrorByCode',
     'FeedFor',
     'Infer',

@@ -106,12 +106,12 @@ async function checkLabels(page) {
 
 /** @param {Page} page */
 async function checkSidebar(page) {
-  await open(page, '/api/light-push.html')
+  await open(page, '/api/resume.html')
   const linksOf = (selector) => page.$$eval(selector, (links) => links.map(({ href }) => href))
   const listed = await linksOf('.VPSidebar a')
   const main = await linksOf('#start-here + table td:first-child a')
   const deprecated = await linksOf('#deprecated + table td:first-child a')
-  if (main.length === 0 || deprecated.length === 0) return ['api/light-push lacks a table of names']
+  if (main.length === 0 || deprecated.length === 0) return ['api/resume lacks a table of names']
   return [
     ...main.filter((link) => !listed.includes(link)).map((link) => `the sidebar lacks ${link}`),
     ...deprecated
