@@ -5,7 +5,7 @@ import { InvalidArgumentError, type SchemaIssue } from '../../errors.ts'
 import { whenReady, withCatch } from '../lib/async/when-ready.ts'
 import { groupBy } from '../lib/group-by.ts'
 import type { SchemaResult, StandardSchema } from './schema.ts'
-import { listLeaves, OPAQUE, watchReads } from './schema-probes.ts'
+import { hasAllValues, listLeaves, OPAQUE, watchReads } from './schema-probes.ts'
 
 type Fields = Record<string, unknown>
 
@@ -36,10 +36,28 @@ export function withoutDroppedKeys(
   encoded: string,
   output: unknown
 ): string | Promise<string> {
+  const trials = removeDroppedKeys(encoded, output)
+  const next = (result?: SchemaResult<unknown>): string | Promise<string> => {
+    const { done, value } = trials.next(result)
+    const validate = (): unknown => schema['~standard'].validate(value)
+    return done ? value : (whenReady(withCatch(validate, () => undefined) as never, next) as string)
+  }
+  return next()
+}
+
+function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
   let data: unknown = JSON.parse(encoded)
   let missing = listMissing(data, output)
   if (missing.length === 0) {
     return encoded
+  }
+  // If no value is lost, and the start of a long message has no dropped key, then keys were only renamed.
+  if (missing.length > 100 && hasAllValues(output, data)) {
+    const start = JSON.stringify(data, shorten)
+    const result = start.length < encoded.length / 2 ? yield JSON.parse(start) : undefined
+    if (result && !result.issues && (yield* removeDroppedKeys(start, result.value)) === start) {
+      return encoded
+    }
   }
   const watched = watchReads(data)
   let left = MAX_TRIALS
@@ -81,12 +99,14 @@ export function withoutDroppedKeys(
       (yield* keepsOutput(fields, () => undefined))
     ) {
       if (listLeaves(output).includes(OPAQUE)) {
-        // A method may use these keys. That is likely only if the schema knows their names.
-        const unnamed = fields.find(({ owner }) => !watched.readsByName(owner))
-        if (unnamed === undefined) {
+        // A method may use these keys. That is likely if the schema names them, or takes any object.
+        const unnamed = fields.filter(({ owner }) => !watched.readsByName(owner))
+        const owners = [...new Set(unnamed.map(({ owner }) => owner))]
+        const siblings = owners.flatMap((owner) => listMissing(owner, undefined))
+        if (yield* keepsOutput(siblings, toOddValue)) {
           return fields
         }
-        const problem = `has the key "${unnamed.key}", which the schema may not need; remove it, or show it in a field or a getter of the schema's output`
+        const problem = `has the key "${unnamed[0]?.key}", which the schema may not need; remove it, or show it in a field or a getter of the schema's output`
         throw new InvalidArgumentError('data', problem)
       }
       fields.forEach(({ owner, key }) => delete owner[key])
@@ -101,44 +121,34 @@ export function withoutDroppedKeys(
       : fields
   }
 
-  function* removeAll(): Trials<string> {
-    if (!watched.removeUnread(yield watched.value)) {
-      data = JSON.parse(encoded) // The schema may have frozen it.
-      missing = listMissing(data, output)
-    }
-    // A union, a `preprocess` or arktype also reads keys that it then drops.
-    const read = missing.filter(isLeft)
-    // In a list of a union, one item may drop a key that the next one keeps.
-    const rounds = [...groupBy(read, ({ isInOutput }) => isInOutput).values()]
-    for (const fields of rounds) {
-      const samples = group(fields, 'path').map(([first]) => first as Field)
-      // A renamed key is either refused or passed on, so one short run finds most of them.
-      const result = yield* tryWith(samples, toOddValue, shortenList)
-      const used = new Set(result?.issues?.map(({ path = [] }) => toPath(path)) ?? toLeaves(result))
-      let doubtful = fields.filter(({ path }) => !used.has(path))
-      // The entries of a dictionary have different paths, but the same keys.
-      if (group(doubtful, 'key').length < group(doubtful, 'path').length) {
-        doubtful = yield* removeAmong(group(doubtful, 'key'))
-      }
-      yield* removeAmong(group(doubtful, 'path'))
-      const nested: Field[] = []
-      for (const { owner, key, path } of fields.filter(isLeft)) {
-        listMissing(owner[key], undefined, path, nested)
-      }
-      if (nested.length > 0) {
-        rounds.push(nested)
-      }
-    }
-    return JSON.stringify(data)
+  if (!watched.removeUnread(yield watched.value)) {
+    data = JSON.parse(encoded) // The schema may have frozen it.
+    missing = listMissing(data, output)
   }
-
-  const trials = removeAll()
-  const next = (result?: SchemaResult<unknown>): string | Promise<string> => {
-    const { done, value } = trials.next(result)
-    const validate = (): unknown => schema['~standard'].validate(value)
-    return done ? value : (whenReady(withCatch(validate, () => undefined) as never, next) as string)
+  // A union, a `preprocess` or arktype also reads keys that it then drops.
+  const read = missing.filter(isLeft)
+  // In a list of a union, one item may drop a key that the next one keeps.
+  const rounds = [...groupBy(read, ({ isInOutput }) => isInOutput).values()]
+  for (const fields of rounds) {
+    const samples = group(fields, 'path').map(([first]) => first as Field)
+    // A renamed key is either refused or passed on, so one short run finds most of them.
+    const result = yield* tryWith(samples, toOddValue, shortenList)
+    const used = new Set(result?.issues?.map(({ path = [] }) => toPath(path)) ?? toLeaves(result))
+    let doubtful = fields.filter(({ path }) => !used.has(path))
+    // The entries of a dictionary have different paths, but the same keys.
+    if (group(doubtful, 'key').length < group(doubtful, 'path').length) {
+      doubtful = yield* removeAmong(group(doubtful, 'key'))
+    }
+    yield* removeAmong(group(doubtful, 'path'))
+    const nested: Field[] = []
+    for (const { owner, key, path } of fields.filter(isLeft)) {
+      listMissing(owner[key], undefined, path, nested)
+    }
+    if (nested.length > 0) {
+      rounds.push(nested)
+    }
   }
-  return next()
+  return JSON.stringify(data)
 }
 
 /** Lists the outermost keys of the input that the output lacks, or in which it has another value. */
@@ -179,6 +189,14 @@ function group(fields: readonly Field[], by: 'key' | 'path'): Field[][] {
 
 function shortenList(_key: string, value: unknown): unknown {
   return Array.isArray(value) ? value.slice(0, 20) : value
+}
+
+/** Also shortens a dictionary. */
+function shorten(key: string, value: unknown): unknown {
+  const keys = typeof value === 'object' && !Array.isArray(value) ? Object.keys(value ?? {}) : []
+  return keys.length > 100
+    ? Object.fromEntries(keys.slice(0, 20).map((name) => [name, (value as Fields)[name]]))
+    : shortenList(key, value)
 }
 
 function toLeaves(result: SchemaResult<unknown> | undefined): unknown[] | undefined {

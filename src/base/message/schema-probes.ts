@@ -1,5 +1,6 @@
-// Two ways to see what a schema does with its input.
+// Ways to see what a schema does with its input.
 
+import { groupBy } from '../lib/group-by.ts'
 import { isPlain } from './json-changes.ts'
 import type { SchemaResult } from './schema.ts'
 
@@ -64,14 +65,16 @@ export function listLeaves(output: unknown): unknown[] {
     if (typeof value !== 'object' || value === null) {
       leaves.push(typeof value === 'function' ? OPAQUE : value)
     } else if (Symbol.iterator in value) {
-      Array.from(value as Iterable<unknown>, add)
+      for (const item of value as Iterable<unknown>) {
+        add(item)
+      }
     } else if (isPlain(value)) {
       for (const key of Object.keys(value)) {
         leaves.push(key)
         add(Reflect.get(value, key))
       }
     } else if ('toJSON' in value) {
-      leaves.push(JSON.stringify(value))
+      add((value as Date).toJSON())
     } else {
       add(listMembers(value).map((name): unknown => Reflect.get(value, name)))
     }
@@ -82,6 +85,16 @@ export function listLeaves(output: unknown): unknown[] {
     return [OPAQUE] // It is circular, or a getter has thrown.
   }
   return leaves
+}
+
+/** True if each value of the data occurs at least as often in the output. */
+export function hasAllValues(output: unknown, data: unknown): boolean {
+  const leaves = groupBy(listLeaves(output), (leaf) => leaf)
+  const has = (value: unknown): boolean =>
+    typeof value === 'object' && value !== null
+      ? Object.values(value).every(has)
+      : leaves.get(value)?.pop() !== undefined
+  return has(data)
 }
 
 /** Lists the fields, getters and methods of an instance, including inherited ones. */

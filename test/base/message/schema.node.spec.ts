@@ -242,8 +242,38 @@ describe('json with a schema that drops keys', () => {
     for (const id of [z.unknown().optional(), z.string().catch('')]) {
       expect(await send(wrap(id), { id: 'a', token })).to.equal('{"id":"a"}')
     }
-    const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(wrap(z.json()), { id: ada }))
-    expect(error.message).to.contain('"nick"').and.contain('getter')
+    for (const id of [z.json(), z.unknown(), z.record(z.string(), z.unknown())]) {
+      expect(await send(wrap(id), { id: ada, token })).to.equal(JSON.stringify({ id: ada }))
+    }
+    const loose = wrap(user.loose())
+    const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(loose, { id: spread }))
+    expect(error.message).to.contain('"token"').and.contain('getter')
+  })
+
+  it('validates a long message in full only once if its keys are only renamed', async () => {
+    const posts = Array.from({ length: 1_000 }, () => ({ ...ada, at: new Date(0) }))
+    const post = user.extend({ at: z.coerce.date() }).transform(({ nick, at }) => [at, nick])
+    for (const [schema, data] of [
+      [z.array(post), posts],
+      [z.record(z.string(), z.unknown()).transform(Object.entries), { ...posts }]
+    ] as const) {
+      const sizes: number[] = []
+      const measure = (value: object) => (sizes.push(Object.keys(value).length), value)
+      expect(await send(z.preprocess(measure, schema), data)).to.equal(JSON.stringify(data))
+      expect(sizes.filter((size) => size === 1_000)).to.have.length(1)
+    }
+  })
+
+  it('finds a dropped key in a long list, even if the output has its value', async () => {
+    const posts = Array.from({ length: 1_000 }, () => ada)
+    const pinned = renamed.transform((post) => ({ ...post, isPinned: false }))
+    for (const [schema, data] of [
+      [z.array(pinned), posts.map(() => ({ ...ada, isAdmin: false }))],
+      [z.array(renamed), posts.with(999, { ...ada, login: 'Ada' } as never)],
+      [z.array(pinned).min(1_000), posts.map(() => ({ ...ada, isAdmin: false }))]
+    ] as const) {
+      expect(await send(schema, data)).to.equal(JSON.stringify(posts))
+    }
   })
 
   it('drops a key from every entry of a large dictionary, although the schema reads it', async () => {
