@@ -11,12 +11,6 @@ import type { WalkStrategy } from '../../../store/walk/strategy.ts'
 import type { Archive } from '../../archive/archive.ts'
 import type { Locks } from '../../lib/locks.ts'
 
-/** @deprecated Use `TimeRange` from `waku-light/archive` instead. */
-export type HistoryGap = TimeRange
-
-/** @deprecated No longer needed, because {@link Resume} uses the platform's Web Locks API. */
-export type ResumeLocks = Locks
-
 /**
  * @deprecated Use `ResumeComponents['archive']` instead, which replaces `getMark` with
  * `getCoverage`.
