@@ -101,8 +101,8 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
       if (listLeaves(output).includes(OPAQUE)) {
         // A method may use these keys. That is likely if the schema names them, or takes any object.
         const unnamed = fields.filter(({ owner }) => !watched.readsByName(owner))
-        const owners = [...new Set(unnamed.map(({ owner }) => owner))]
-        const siblings = owners.flatMap((owner) => listMissing(owner, undefined))
+        const owners = new Set(unnamed.map(({ owner }) => owner))
+        const siblings = [...owners].flatMap((owner) => listMissing(owner, undefined))
         if (yield* keepsOutput(siblings, toOddValue)) {
           return fields
         }
@@ -126,9 +126,8 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
     missing = listMissing(data, output)
   }
   // A union, a `preprocess` or arktype also reads keys that it then drops.
-  const read = missing.filter(isLeft)
   // In a list of a union, one item may drop a key that the next one keeps.
-  const rounds = [...groupBy(read, ({ isInOutput }) => isInOutput).values()]
+  const rounds = [...groupBy(missing.filter(isLeft), ({ isInOutput }) => isInOutput).values()]
   for (const fields of rounds) {
     const samples = group(fields, 'path').map(([first]) => first as Field)
     // A renamed key is either refused or passed on, so one short run finds most of them.

@@ -167,7 +167,7 @@ describe('json with a schema that drops keys', () => {
             id: z
               .string()
               .regex(/\d/)
-              .transform((id) => [id])
+              .transform((id) => `#${id}`)
           }),
           user
         ])
@@ -245,6 +245,9 @@ describe('json with a schema that drops keys', () => {
     for (const id of [z.json(), z.unknown(), z.record(z.string(), z.unknown())]) {
       expect(await send(wrap(id), { id: ada, token })).to.equal(JSON.stringify({ id: ada }))
     }
+    const named = wrap(user.extend({ note: z.string().catch('') }))
+    const noted = { id: { ...ada, note: 'a' } }
+    expect(await send(named, noted)).to.equal(JSON.stringify(noted))
     const loose = wrap(user.loose())
     const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(loose, { id: spread }))
     expect(error.message).to.contain('"token"').and.contain('getter')
