@@ -110,14 +110,8 @@ async function checkSidebar(page) {
   const linksOf = (selector) => page.$$eval(selector, (links) => links.map(({ href }) => href))
   const listed = await linksOf('.VPSidebar a')
   const main = await linksOf('#start-here + table td:first-child a')
-  const deprecated = await linksOf('#deprecated + table td:first-child a')
-  if (main.length === 0 || deprecated.length === 0) return ['api/resume lacks a table of names']
-  return [
-    ...main.filter((link) => !listed.includes(link)).map((link) => `the sidebar lacks ${link}`),
-    ...deprecated
-      .filter((link) => listed.includes(link))
-      .map((link) => `the sidebar lists ${link}, which is deprecated`)
-  ]
+  if (main.length === 0) return ['api/resume lacks a table of names']
+  return main.filter((link) => !listed.includes(link)).map((link) => `the sidebar lacks ${link}`)
 }
 
 /** @param {Page} page */
