@@ -15,6 +15,12 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_
 const SORTED_FROM = 2
 const SORTED_UNTIL = 54
 
+/** Everything before the checksum. */
+const CHECKED_DIGITS = 56
+const CANDIDATES = /(?=(A[\w-]{55,63}))/g
+/** No link is longer, and each candidate takes a hash. */
+const MAX_TEXT_LENGTH = 8_000
+
 // Allocating these for each anchor would take half of the time.
 const anchorBytes = /* @__PURE__ */ new Uint8Array(48)
 const anchorView = /* @__PURE__ */ (() => new DataView(anchorBytes.buffer))()
@@ -54,10 +60,53 @@ export function compareAnchors(a: string, b: string): number {
 
 /** The timestamp and hash in an anchor, which is not checked. */
 export function readAnchor(anchor: string): SortKey {
-  const text = atob(anchor.replaceAll('-', '+').replaceAll('_', '/'))
+  const { timestamp, messageHash } = decode(anchor)
+  return { timestamp, messageHash }
+}
+
+/** The fields of an anchor. */
+export interface Anchor {
+  readonly isMessage: boolean
+  readonly timestamp: bigint
+  readonly messageHash: Uint8Array<ArrayBuffer>
+  readonly side: number
+}
+
+/**
+ * Reads an anchor as people pass it on: with punctuation around it, or in a link, which may also have a page's cursor. Returns undefined
+ * if it is damaged, or if there are several.
+ */
+export function parseAnchor(text: string): Anchor | undefined {
+  const found = new Map<string, Anchor>()
+  const isLink = /[/?#]|=./.test(text)
+  for (const [, digits = ''] of text.length > MAX_TEXT_LENGTH ? [] : text.matchAll(CANDIDATES)) {
+    const anchor = decode(digits.slice(0, CHECKED_DIGITS))
+    const { isMessage, timestamp, messageHash, side } = anchor
+    const key = { timestamp, messageHash: Uint8Array.of(...messageHash, isMessage ? 0 : side) }
+    const whole = toAnchor(key, isMessage ? MESSAGE_VERSION : PLACE_VERSION)
+    // Markdown and chat apps take a final `_` or `-` for punctuation, and leave it out of the link.
+    const isIntact = whole.startsWith(digits) && !hasWords(whole.slice(digits.length))
+    if (isIntact && (isLink || !hasWords(text.replace(digits, '')))) {
+      found.set(whole, anchor)
+    }
+  }
+  const messages = [...found.values()].filter(({ isMessage }) => isMessage)
+  const [anchor, other] = messages.length > 0 ? messages : found.values()
+  return other ? undefined : anchor
+}
+
+function decode(digits: string): Anchor {
+  const text = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
   const bytes = Uint8Array.from(text, (one) => one.charCodeAt(0))
   return {
+    isMessage: bytes[0] === MESSAGE_VERSION,
     timestamp: new DataView(bytes.buffer).getBigInt64(1),
-    messageHash: bytes.subarray(9, 41)
+    messageHash: bytes.subarray(9, 41),
+    side: bytes[41] as number
   }
+}
+
+/** Whether a text is more than punctuation. */
+function hasWords(text: string): boolean {
+  return /[a-z\d=]/i.test(text)
 }

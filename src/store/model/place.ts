@@ -1,8 +1,7 @@
-import { fromBase64 } from '../../base/lib/base64url.ts'
 import { isBytes, isDate } from '../../base/lib/checks.ts'
 import { unwrap } from '../../base/lib/input.ts'
 import { type TimeInput, toNanoseconds, toTimestamp } from '../../base/lib/time.ts'
-import { MESSAGE_VERSION, toAnchor } from '../../base/message/anchor.ts'
+import { parseAnchor } from '../../base/message/anchor.ts'
 import type { DecodedMessage } from '../../base/message/decoded-message.ts'
 import { MESSAGE_HASH_BYTES } from '../../base/message/message.ts'
 import type { SortKey } from '../../base/message/order.ts'
@@ -47,18 +46,12 @@ export function toPlace(target: DecodedTarget, side: number, parameter: string):
     return placeAtTime(toNanoseconds(target, parameter))
   }
   if (typeof target === 'string') {
-    const anchor = unwrap(target)
-    const bytes = /^[\w-]{64}$/.test(anchor) ? fromBase64(anchor) : new Uint8Array(48)
-    const timestamp = new DataView(bytes.buffer).getBigInt64(1)
-    const place = placeAt({ timestamp, messageHash: bytes.subarray(9, 41) }, bytes[41] as number)
-    // This checks the version and the checksum.
-    if (toAnchor(place) === anchor) {
-      return place
+    const text = unwrap(target)
+    const anchor = parseAnchor(text)
+    if (anchor !== undefined) {
+      return placeAt(anchor, anchor.isMessage ? side : anchor.side)
     }
-    if (bytes[41] === 0 && toAnchor(place, MESSAGE_VERSION) === anchor) {
-      return placeAt(place, side)
-    }
-    if (isPosition(anchor)) {
+    if (isPosition(text)) {
       const problem =
         'is a query position, which only query() and queryPages() accept; pass a cursor such as page.older'
       throw new InvalidArgumentError(parameter, problem)

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
+import { MESSAGE_VERSION, toAnchor } from '../../../src/base/message/anchor.ts'
 import { createIdentity, identify } from '../../../src/base/message/identity.ts'
 import type { Copy } from '../../../src/extras/channel/view/channel-message.ts'
 import { MessageList } from '../../../src/extras/channel/view/message-list.ts'
@@ -17,7 +18,8 @@ const messageHash = new Uint8Array(32).fill(9)
 const toTimestamp = (ms: number): bigint => BigInt(ms) * 1_000_000n
 
 function copy(id: string, timestamp: bigint, other: Partial<Copy> = {}): Copy {
-  return { id, replayId: id, timestamp, isOwn: false, writtenAt: 0n, isStored: false, ...other }
+  const identity = { id, replayId: id, isOwn: false, writtenAt: 0n }
+  return { ...identity, timestamp, anchor: `${id}@${timestamp}`, isStored: false, ...other }
 }
 
 function entry(id: string, change: Partial<OutboxEntry> = {}): OutboxEntry {
@@ -32,6 +34,19 @@ describe('the identity of a message', () => {
   const { id, meta } = createIdentity({ payload }, secret, NOW_MS)
   const sentAfter = (ms: number, change = {}) =>
     identify({ meta, payload, messageHash, timestamp: toTimestamp(NOW_MS + ms), ...change }, secret)
+
+  it('has an anchor once the message is published, and then that of its best copy', () => {
+    const list = new MessageList<string>()
+    const sent = [{ timestamp: 5n, messageHash }] as unknown as OutboxEntry['sent']
+    const anchors = (['sending', 'unknown', 'published'] as const).map((state) => {
+      list.setEntry(entry('a', { state, sent }), { replayId: 'a', content })
+      return list.messages[0]?.anchor
+    })
+    expect(anchors).to.deep.equal([undefined, undefined, toAnchor(sent[0]!, MESSAGE_VERSION)])
+    list.addCopy(copy('a', 7n, { isStored: true }), content)
+    list.addCopy(copy('a', 6n), content)
+    expect(list.messages[0]?.anchor).to.equal('a@7')
+  })
 
   it('stays the same when the message is sent again', () => {
     for (const ms of [0, 45_000, -45_000, DAY_MS, -DAY_MS]) {

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
 import { type Codec, text } from 'waku-light/channel'
 import { hasErrorCode, NoUsablePeerError, StorageFullError } from 'waku-light/errors'
+import { fromHex } from 'waku-light/message'
+import { MESSAGE_VERSION, toAnchor } from '../../../src/base/message/anchor.ts'
 import { DAY, HOUR, inBothRoles, MINUTE, numbered, SECOND, textsOf } from './simulated-world.ts'
 
 inBothRoles('the history of a channel', (it) => {
@@ -162,7 +164,9 @@ inBothRoles('receiving', (it) => {
     await world.publish('hello')
     const id = chat.messages[0]?.id
     await world.pass(3 * MINUTE)
-    expect(chat.messages).to.deep.equal([{ id, data: 'hello', sentAt, isOwn: false }])
+    const key = { timestamp: BigInt(sentAt.getTime()) * 1_000_000n, messageHash: fromHex(id!) }
+    const anchor = toAnchor(key, MESSAGE_VERSION)
+    expect(chat.messages).to.deep.equal([{ id, data: 'hello', sentAt, anchor, isOwn: false }])
     expect(chat.status.unread).to.equal(1)
   })
 

@@ -30,6 +30,12 @@ export interface ChannelMessage<T> {
    * arrival time is used instead.
    */
   readonly sentAt: Date
+  /**
+   * Identifies the message in a service node's history: pass it to the node's `remove` command, or
+   * to a feed as `around`. Only set once the message has been published. Unlike `id`, it changes if
+   * the message has to be sent again.
+   */
+  readonly anchor?: string | undefined
   /** True if the message was written in this browser, or signed by the channel's `ownSigner`. */
   readonly isOwn: boolean
   /**
@@ -106,6 +112,7 @@ export interface ChannelMessage<T> {
 export interface Copy extends Identity {
   /** In nanoseconds. */
   readonly timestamp: bigint
+  readonly anchor: string
   /** A store node has this copy. */
   readonly isStored: boolean
   readonly isLate?: boolean | undefined
@@ -137,6 +144,8 @@ export interface Facts<T> {
   /** The preferred copy; see {@link isBetter}. */
   readonly copy?: Copy | undefined
   readonly entry?: OutboxEntry | undefined
+  /** The anchor of the entry's last attempt, if a node has accepted it. */
+  readonly sentAnchor?: string | undefined
   /** Why the last attempt has failed. An entry drops that when the next one starts. */
   readonly holdUp?: string | undefined
   /** The outbox keeps the entry of such a message until it is stored, or has to forget it. */
@@ -241,6 +250,7 @@ export function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
     id,
     data: content.data,
     sentAt: toDate(time),
+    anchor: copy?.anchor ?? facts.sentAnchor,
     isOwn,
     isLate: (isLate && !isOwn) || undefined,
     isDeleted: content.isDeleted,

@@ -1,5 +1,6 @@
 import { TimeSlices } from '../../../base/lib/async/time-slices.ts'
 import { assertText } from '../../../base/lib/checks.ts'
+import { MESSAGE_VERSION, toAnchor } from '../../../base/message/anchor.ts'
 import type { Codec } from '../../../base/message/codec.ts'
 import { decodeContent, isForOthers } from '../../../base/message/content.ts'
 import { identify } from '../../../base/message/identity.ts'
@@ -107,6 +108,7 @@ export class Decoder<T> {
 
 /** Describes a message as one of its copies. */
 export function toCopy(message: ArchivedMessage, secret: Uint8Array): Copy {
-  const { timestamp = 0n, isConfirmed = false, isLate } = message
-  return { ...identify(message, secret), timestamp, isStored: isConfirmed, isLate }
+  const { timestamp = 0n, messageHash, originalHash, isConfirmed = false, isLate } = message
+  const anchor = toAnchor({ timestamp, messageHash: originalHash ?? messageHash }, MESSAGE_VERSION)
+  return { ...identify(message, secret), timestamp, anchor, isStored: isConfirmed, isLate }
 }

@@ -58,7 +58,7 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
   const start = messages[0] && older ? toTimestamp(messages[0]) : 0n
   const rows: Rows<T> = new Map()
   for (const message of messages) {
-    const { id, data, meta = '' } = message
+    const { id, data, anchor, meta = '' } = message
     const isHere =
       message.contentTopic === contentTopic &&
       (pubsubTopic === undefined || message.pubsubTopic === pubsubTopic)
@@ -78,7 +78,7 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
     }
     const identity = { id, replayId: id, isOwn: false }
     const writtenAt = readWrittenAt(fromHex(meta))
-    const copy = { ...identity, writtenAt, timestamp: toTimestamp(message), isStored: true }
+    const copy = { ...identity, writtenAt, timestamp: toTimestamp(message), anchor, isStored: true }
     if (known === undefined || isBetter(copy, known.copy, content)) {
       const facts = { ...identity, content, copy }
       const mayBeReplay = (toDelay(facts)?.from ?? start) < start

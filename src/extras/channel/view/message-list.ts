@@ -1,6 +1,7 @@
 import { groupBy } from '../../../base/lib/group-by.ts'
 import type { TimeRange } from '../../../base/lib/ranges.ts'
 import { MAX_ARRIVAL } from '../../../base/lib/time.ts'
+import { MESSAGE_VERSION, toAnchor } from '../../../base/message/anchor.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import {
   type ChannelMessage,
@@ -208,7 +209,9 @@ export class MessageList<T> {
     if (known !== undefined && entry !== item?.entry) {
       const earlier = item?.message.status === 'sending' ? item.holdUp : undefined
       const holdUp = isFinished(entry) ? undefined : (entry.detail ?? entry.reason ?? earlier)
-      this.#set({ ...known, id: entry.id, isOwn: true, entry, holdUp })
+      const sent = ['published', 'stored'].includes(entry.state) ? entry.sent.at(-1) : undefined
+      const sentAnchor = sent && toAnchor(sent, MESSAGE_VERSION)
+      this.#set({ ...known, id: entry.id, isOwn: true, entry, sentAnchor, holdUp })
     }
   }
 
