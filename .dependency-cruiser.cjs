@@ -7,6 +7,7 @@ const { readdirSync } = require('node:fs')
  */
 const LAYERS = {
   src: [
+    ['internal/'],
     ['cli/'],
     ['bundle.ts'],
     ['extras/', 'index.ts'],

@@ -40,8 +40,7 @@ export default {
 
     'ErrorByCode',
     'FeedFor',
-    'Infer',
-    'Locks'
+    'Infer'
   ],
   validation: { notExported: true, invalidLink: true, rewrittenLink: true, notDocumented: true },
   requiredToBeDocumented: [

@@ -73,7 +73,7 @@ exports.PARTS = [
   {
     name: 'resume',
     paths: ['test/extras/resume/'],
-    quick: ['clock-skew', 'deprecated', 'follow', 'offline-receiver', 'resume', 'run', 'updater']
+    quick: ['clock-skew', 'follow', 'migrate-mark', 'offline-receiver', 'resume', 'run', 'updater']
   },
   {
     name: 'archive and SQLite',
@@ -101,16 +101,19 @@ exports.PARTS = [
     paths: ['service-node/test/'],
     quick: [
       'archive',
+      'backfill',
       'client-texts',
       'copy',
       'filter',
       'input',
+      'late-arrivals',
       'light-push',
       'marks',
       'mesh',
       'office',
       'permissions',
       'rate-limiter',
+      'retention',
       'retention-bytes',
       'store-query',
       'store-reference',

@@ -18,7 +18,8 @@ import { waitFor } from '../../test/helpers/wait-for.ts'
 import { NETWORK, TOPIC, toText } from './chat.ts'
 
 const PUBSUB_TOPIC = toPubsubTopic(TOPIC, NETWORK)
-const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
+const NO_LIMIT = { count: Infinity, periodMs: 1_000 }
+const UNLIMITED = { perService: NO_LIMIT, perAddress: NO_LIMIT }
 const BATCH = 1_000
 /** How many messages of a burst are published at a time. */
 const BURST_WIDTH = 25

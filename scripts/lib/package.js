@@ -18,11 +18,13 @@ export const packages = manifest.workspaces.filter((folder) =>
 )
 
 /**
- * The subpaths that contain code, without the bundle of several: `specifier` is what users import, `file` the built module,
+ * The subpaths with code for apps, without the bundle of several: `specifier` is what users import, `file` the built module,
  * `source` its source file.
  */
 export const subpaths = Object.entries(manifest.exports)
-  .filter(([subpath, target]) => typeof target === 'object' && subpath !== './bundle')
+  .filter(
+    ([subpath, target]) => typeof target === 'object' && !/^\.\/(bundle|internal)$/.test(subpath)
+  )
   .map(([subpath, target]) => ({
     subpath,
     specifier: subpath === '.' ? manifest.name : `${manifest.name}/${subpath.slice(2)}`,

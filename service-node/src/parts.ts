@@ -74,9 +74,10 @@ export function createParts(base: Base): Parts {
     relayPeerCounts: () => relay.peerCounts(),
     meshPeerCounts: () => relay.meshPeerCounts()
   })
-  const access = new Access({
+  const access: Access = new Access({
     options: forClients,
     nowMs,
+    isPeerUnreachable: () => dialer.isFailing,
     onRefused: (reason) => metrics.refusals.inc({ reason })
   })
   relayWithNamedPeersOnly(node.services.pubsub, access)
@@ -110,6 +111,7 @@ export function createParts(base: Base): Parts {
     timeLimit: options.timeLimits.metadata,
     hangUp: (peerId) => node.hangUp(peerId)
   })
+  const fleet = new Fleet({ options, archive, node, namedPeers: access.namedPeers })
   const storePeers = new StorePeers({
     node,
     watch,
@@ -117,7 +119,8 @@ export function createParts(base: Base): Parts {
     maxMessageBytes: options.maxMessageBytes,
     hasConfiguredPeers: options.peers.length > 0,
     configuredPeerIds: access.namedPeers,
-    check: (connection) => guard.check(connection)
+    check: (connection) => guard.check(connection),
+    sharesDatabase: (peerId) => fleet.has(peerId)
   })
   const store = new StoreClient(
     { servicePeers: storePeers },
@@ -135,7 +138,6 @@ export function createParts(base: Base): Parts {
     peers: storePeers,
     metrics
   })
-  const fleet = new Fleet({ options, archive, node, namedPeers: access.namedPeers })
   const dialer = new PeerDialer({
     options,
     node,

@@ -1,4 +1,5 @@
 import { FaultLog } from './admin/fault-log.ts'
+import { logRetention } from './admin/retention-log.ts'
 import { openArchive } from './archive/open-archive.ts'
 import type { RemoveResult } from './archive/remove-messages.ts'
 import { describeListenError, ServiceNodeError } from './errors.ts'
@@ -47,8 +48,8 @@ export interface ServiceNode {
   remove(target: RemoveTarget, options?: RemoveOptions): Promise<RemoveResult>
   /**
    * Resolves once the service node has first caught up on the messages that were relayed while it
-   * was down. It also resolves if `resume` is off or the node is closed, and never rejects. Later
-   * catch-ups are reported in the log and the metrics.
+   * was down, going back six hours by default. It also resolves if `resume` is off or the node is
+   * closed, and never rejects. Older history and later catch-ups are reported in the log and the metrics.
    */
   readonly resumed: Promise<Resumed>
   /**
@@ -97,7 +98,8 @@ export async function createServiceNode(options: ServiceNodeOptions = {}): Promi
   const key =
     resolved.privateKey ??
     (await (resolved.keyFile === undefined ? generateKey() : loadKey(resolved.keyFile)))
-  const archive = await openArchive(resolved)
+  const onDeleted = logRetention(resolved.retention, resolved.logger, faults)
+  const archive = await openArchive({ ...resolved, onDeleted })
   let running: RunningNode | undefined
   try {
     const node = await createRelayNode(resolved, key, limits)

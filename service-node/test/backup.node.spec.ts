@@ -83,6 +83,22 @@ describe('the SQLite file of a node', () => {
   }
 
   describe('backup', () => {
+    it('is readable only by its owner, as are its log and a backup, unless the operator has changed that', async function () {
+      if (process.platform === 'win32') {
+        this.skip()
+      }
+      const archive = await fill(1)
+      await backUp()
+      const modes = [file, `${file}-wal`, `${file}-shm`, copy].map(
+        (one) => statSync(one).mode & 0o777
+      )
+      expect(modes).to.deep.equal([0o600, 0o600, 0o600, 0o600])
+      await archive.close()
+      chmodSync(file, 0o640)
+      await open()
+      expect(statSync(file).mode & 0o777).to.equal(0o640)
+    })
+
     it('has every message that was acknowledged before it, while pushes go on [slow]', async () => {
       const node = await resources.node({ database: file, standalone: true })
       const client = await resources.client()
@@ -134,6 +150,9 @@ describe('the SQLite file of a node', () => {
       }
       await fill(7)
       chmodSync(directory, 0o755)
+      for (const ending of ['', '-wal', '-shm']) {
+        chmodSync(file + ending, 0o644)
+      }
       chmodSync(join(copy, '..'), 0o777)
       const module = new URL('../dist/archive/sqlite-backup.js', import.meta.url)
       const script = `const { backUp } = await import('${module}'); process.setuid(65534); console.log(backUp(...process.argv.slice(1)))`

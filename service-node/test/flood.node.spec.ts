@@ -38,11 +38,11 @@ describe('the deployment of the guide', () => {
   const { budget, retention } = command.kind === 'run' ? command.options : expect.fail('no node')
   const { messages = Infinity, bytes = Infinity, periodMs = 0 } = budget ?? {}
 
-  it('has room for two files in a budget, and for six flooding addresses in its retention', () => {
-    const { maxAgeMs = Infinity, maxCount = 0, maxBytes = 0 } = retention ?? {}
-    const budgets = 1 + maxAgeMs / periodMs
-    expect(6 * budgets * messages).to.be.below(maxCount)
-    expect(6 * budgets * (bytes + messages * ROW_BYTES)).to.be.below(maxBytes)
+  it('deletes nothing, has room for two files in a budget, and lets an address write about 4 GB in 30 days', () => {
+    const budgets = 1 + (30 * 86_400_000) / periodMs
+    expect(retention).to.deep.equal({})
+    expect(budgets * messages).to.equal(610_000)
+    expect(budgets * (bytes + messages * ROW_BYTES)).to.be.within(3.5e9, 4.1e9)
     expect(bytes).to.be.above(2.1 * MAX_FILE_BYTES)
   })
 

@@ -161,6 +161,7 @@ describe('input as people type it', () => {
       [{ databaseUrl: DATABASE }, 'use database instead'],
       [{ retention: { maxAge: 1 } }, /^retention.maxAge is not a known option.*maxAgeMs/],
       [{ rateLimits: { store: { perPeer: 5 } } }, 'rateLimits.store.perPeer must be { count'],
+      [{ rateLimits: { store: { perPeer: { count: 5 } } } }, 'must have a count and a positive'],
       [{ retention: { maxCount: 0 } }, 'To keep everything'],
       [{ standalone: 'false' }, 'true or false'],
       [{ sync: 'false' }, 'true, false or'],
@@ -178,6 +179,26 @@ describe('input as people type it', () => {
     expect(resolveOptions({ ...DEFAULT_OPTIONS, unset: undefined } as object)).to.include({
       clusterId: DEFAULT_OPTIONS.clusterId
     })
+  })
+
+  it('keeps the rate limits that are not given, and obeys any size of the buffers', () => {
+    const [perPeer, perAddress] = [1, Infinity].map((count) => ({ count, periodMs: 1000 }))
+    const { lightPush, filter } = DEFAULT_OPTIONS.rateLimits
+    const rateLimits = { lightPush: { perPeer, perService: undefined }, store: { perAddress } }
+    expect(resolveOptions({ rateLimits }).rateLimits).to.deep.equal({
+      lightPush: { ...lightPush, perPeer },
+      store: {},
+      filter
+    })
+    const MIB = 2 ** 20
+    const sizes = [
+      {},
+      { maxMessageBytes: MIB },
+      { maxMessageBytes: MIB, maxIncomingBytes: 64 * MIB }
+    ]
+    expect(sizes.map((one) => resolveOptions(one).maxIncomingBytes / MIB)).to.deep.equal([
+      64, 384, 64
+    ])
   })
 
   it('goes on using a file that is named after a variable', () => {

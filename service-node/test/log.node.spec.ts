@@ -20,7 +20,8 @@ import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 
-const NEWS = /^info (node started|node closed|peer connected|caught up on missed messages|synced):/
+const NEWS =
+  /^info (the node keeps .* limits|finished fetching older history|node started|node closed|peer connected|caught up on missed messages|synced):/
 /** The first bytes of a request of 100. */
 const PART = Uint8Array.of(100, 1, 2)
 

@@ -30,7 +30,12 @@ describe('an office behind one address', () => {
   function openBudget(budget = GUIDE.budget) {
     const clock = { ms: 0 }
     const options = resolveOptions({ budget })
-    const access = new Access({ options, nowMs: () => clock.ms, onRefused() {} })
+    const access = new Access({
+      options,
+      nowMs: () => clock.ms,
+      isPeerUnreachable: () => false,
+      onRefused() {}
+    })
     const admit = (count: number, bytes: number, isEphemeral = true): number => {
       let admitted = 0
       try {

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { expect } from 'chai'
 import { Client as Connection } from 'pg'
+import { openChannel } from 'waku-light/channel'
 import { LightPushClient } from 'waku-light/light-push'
 import { text, toHex } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
@@ -27,6 +28,7 @@ import {
   type Postgres,
   startPostgres
 } from '../../scripts/lib/postgres.ts'
+import { MESSAGE_VERSION, toAnchor } from '../../src/base/message/anchor.ts'
 import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { type ArchivedMessage, toArchivedMessage } from '../src/archive/archived-message.ts'
@@ -53,6 +55,8 @@ const KEEP_ALL = { maxAgeMs: Infinity, maxCount: Infinity }
 const resources = new Resources()
 const newFile = () => join(resources.directory(), 'messages.sqlite')
 const hexOf = ({ hash }: ArchivedMessage) => toHex(hash)
+const anchorOf = ({ hash, timestamp }: ArchivedMessage) =>
+  toAnchor({ messageHash: Uint8Array.from(hash), timestamp }, MESSAGE_VERSION)
 const encodedOf = ({ encoded }: ArchivedMessage) => Uint8Array.from(encoded)
 
 function post(content: string | Buffer, timestamp = NOW - SECOND, contentTopic = CONTENT_TOPIC) {
@@ -166,6 +170,49 @@ function removesFrom(newDatabase: () => string | Promise<string>): void {
     await send(peer, later)
     await waitFor('the later message', () => texts.length > 0 && node.messageCount() > 0)
     expect([texts, await listHashes(node)]).to.deep.equal([['later'], [hexOf(later)]])
+  })
+
+  it('blocks a message that has yet to arrive by its anchor, but not in a dry run', async () => {
+    const rows = posts(4)
+    const [a, b, c, d] = rows as [
+      ArchivedMessage,
+      ArchivedMessage,
+      ArchivedMessage,
+      ArchivedMessage
+    ]
+    const database = await fill(await newDatabase(), [])
+    expect((await remove(database, anchorOf(a), hexOf(b))).slice(0, 2)).to.deep.equal([
+      `not found, but blocked in case it arrives: ${hexOf(a)}`,
+      `not found: ${hexOf(b)}`
+    ])
+    const [node, client] = [await start(database), await resources.client()]
+    await node.remove(anchorOf(c), { dryRun: true })
+    expect(await node.remove([anchorOf(d), d.hash])).to.deep.equal({
+      count: 0,
+      notFound: [hexOf(d)]
+    })
+    for (const row of rows) {
+      await push(client, node.multiaddrs[0], encodedOf(row))
+    }
+    expect(await listHashes(node)).to.deep.equal([b, c].map(hexOf))
+  })
+
+  it('carries removals into a copy and out of it [slow]', async () => {
+    const rows = posts(2_103)
+    const [source, database] = [await fill(newFile(), rows), await newDatabase()]
+    const copy = (from: string, to: string) => runCopy(['--database', from, '--to', to], () => {})
+    await copy(source, database)
+    await remove(source, ...rows.slice(2).map(hexOf))
+    expect(await copy(source, database)).to.equal(
+      'copied 0 messages; the target already had 2; removed 2101 that had been removed from the source'
+    )
+    const last = newFile()
+    await copy(database, last)
+    const archive = await open(last)
+    await archive.insertAll(rows)
+    expect(await readTimestamps(archive)).to.deep.equal(
+      rows.slice(0, 2).map((one) => one.timestamp)
+    )
   })
 
   it('does not relay a removed message to a peer that connects later [slow]', async () => {
@@ -306,7 +353,9 @@ function removesFrom(newDatabase: () => string | Promise<string>): void {
       await archive.insertAll(makeRows(5_000))
     }
     await archive.close()
-    const node = await start(database, { rateLimits: { lightPush: {}, store: {} } })
+    const none = { count: Infinity, periodMs: 1000 }
+    const unlimited = { perService: none, perAddress: none }
+    const node = await start(database, { rateLimits: { lightPush: unlimited, store: unlimited } })
     const client = await resources.client()
     let isDone = false
     const args = ['remove', '--database', database, '--content-topic', CONTENT_TOPIC, '--yes']
@@ -605,12 +654,92 @@ describe('removing messages', () => {
     it('removes a topic only with --yes', async () => {
       const database = await fill(newFile(), posts(30))
       const args = ['--content-topic', CONTENT_TOPIC, '--since', '2023-11-14T23:12:55+01:00']
-      expect((await remove(database, ...args, '--until', '2023-11-15')).slice(40)).to.deep.equal([
+      expect((await remove(database, ...args, '--until', '2023-11-16')).slice(41)).to.deep.equal([
         'and 5 more',
         `would remove 25 messages on '${CONTENT_TOPIC}'. Add --yes to confirm`
       ])
       expect((await remove(database, ...args, '--yes')).at(-1)).to.match(/^removed 25 messages/)
       expect((await open(database)).count).to.equal(5)
+    })
+
+    it('reads times as `waku-light history` does, and prints the range', async () => {
+      const database = await fill(newFile(), [])
+      const rangeOf = async (...times: string[]) => {
+        const args = ['remove', '--database', database, '--content-topic', CONTENT_TOPIC, ...times]
+        return (await runCli(args, { TZ: 'America/Los_Angeles' })).stdout.split('\n')[0]
+      }
+      expect(
+        await Promise.all([
+          rangeOf('--since', '2023-11-14', '--until', '2023-11-15 11:00:00+01'),
+          rangeOf('--until', '2023-11-14T10:00:00.123456Z')
+        ])
+      ).to.deep.equal([
+        'selected from 2023-11-14T08:00:00.000Z to just before 2023-11-15T10:00:00.000Z',
+        'selected from the oldest message to just before 2023-11-14T10:00:00.123Z'
+      ])
+    })
+
+    it('removes every entry of a list in one argument, or none', async () => {
+      const rows = posts(4)
+      const node = await start(await fill(newFile(), rows))
+      const [a, b] = rows.map(anchorOf)
+      const [, , c, d] = rows.map(hexOf)
+      const entries = [
+        `https://app.example/@52.5,13.4/${d}/a,b?post=${a}&tags=x,y`,
+        c!,
+        b!,
+        `0x${d}`
+      ]
+      for (const list of [entries, entries.toReversed()]) {
+        const bullets = list.map((one) => `- <${one}>`).join('\n')
+        const joined = ['\n', '\r\n', ' ', ',', ', ', ';', '\t', '|'].map((one) => list.join(one))
+        for (const text of [...joined, bullets, JSON.stringify(list), `${joined[0]}\n\n`]) {
+          expect(await node.remove(text, { dryRun: true }), text).to.include({ count: 4 })
+        }
+      }
+      for (const bad of [c!.slice(1), 'https://app.example/?post=', 'oops']) {
+        const { message } = await failureOf(node.remove([entries[0], bad, b].join('\n')))
+        expect(message).to.include(`message 2 of 3 (${JSON.stringify(bad)}) is not a valid`)
+      }
+      const [link, cut] = [`app.example/?post=${a}`, `app.example/?post=${b!.slice(0, 40)}`]
+      const spoilt = [
+        JSON.stringify([{ url: link }, { hash: c }]),
+        `[x](${link}),[y](${cut})`,
+        `${link},${cut}`,
+        `${link}:${c}`,
+        `${c}/${a}`,
+        `${cut},${link}`,
+        `${link},${b!.slice(0, 20)}`,
+        `${link}\\n${c}`
+      ]
+      for (const text of spoilt) {
+        expect(await failureOf(node.remove(text)), text).to.include({
+          code: 'ERR_INVALID_ARGUMENT'
+        })
+      }
+      expect(await node.remove(`[a post](${link})，${c}`, { dryRun: true })).to.include({
+        count: 2
+      })
+      expect(node.messageCount()).to.equal(4)
+    })
+
+    it("takes the anchor of a channel's message, from its author and from a reader", async () => {
+      const node = await start(newFile(), { now: undefined })
+      const join = () =>
+        openChannel(CONTENT_TOPIC, {
+          codec: text(),
+          pubsubTopic: TOPIC,
+          connect: () => connect(node)
+        })
+      const [author, reader] = [await join(), await join()]
+      resources.add(() => Promise.all([author.close(), reader.close()]))
+      await author.send('abuse')
+      const seen = await waitFor(
+        'the message',
+        () => author.messages[0]?.status === 'stored' && reader.messages[0]
+      )
+      expect(author.messages[0]?.anchor).to.equal(seen.anchor)
+      expect(await node.remove(seen.anchor!)).to.include({ count: 1 })
     })
 
     it('runs the commands of the guide', async () => {
@@ -649,7 +778,8 @@ describe('removing messages', () => {
       const cases: [string[], string][] = [
         [[good, older!], 'message 2 of 2 is a page cursor'],
         [[good, damaged], 'not a valid anchor or message hash'],
-        [[`${good} ${other}`], 'a single 64-character value'],
+        [[`?a=${good}&b=${other}`], 'a single 64-character value'],
+        [[...topic, '--since', '2023-01-01', '10:00'], 'Quote a time that has a space'],
         [[hexOf(rows[0]!).slice(1)], 'not a valid anchor or message hash'],
         [[], 'requires either a list of message anchors or hashes'],
         [[...topic, good], 'but not both'],
@@ -658,10 +788,10 @@ describe('removing messages', () => {
         [[...topic, '--content-topic', OTHER_TOPIC], 'can only be specified once'],
         [[...topic, '--from', '2024-01-01'], "Unknown option '--from'"],
         [[...topic, '--since', '2023-01-02', '--until', '2023-01-01'], '--until must be later'],
-        ...['', '1', '2023-02-30', '2023-01-01T10:00', '1/2/2023'].map(
+        ...['', '1', '2023-02-30', '2023-01-01T25:00', '1/2/2023'].map(
           (time): [string[], string] => [
             [...topic, '--since', time],
-            '--since must be a date and time'
+            '--since must be a duration such as 2h, or a time'
           ]
         )
       ]

@@ -12,7 +12,7 @@ import { waitFor } from '../../test/helpers/wait-for.ts'
 import { toArchivedMessage } from '../src/archive/archived-message.ts'
 import { openArchive } from '../src/archive/open-archive.ts'
 import { parseCommand } from '../src/cli/cli-options.ts'
-import { DEFAULT_OPTIONS } from '../src/options.ts'
+import { MEMORY_RETENTION } from '../src/options.ts'
 import { CLUSTER, makeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
@@ -64,7 +64,7 @@ describe('resume', () => {
   /** Starts a node that holds `count` messages from `hoursAgo` hours ago, for each pair. */
   async function nodeWith(counts: readonly (readonly [hoursAgo: number, count: number])[]) {
     const database = `${resources.directory()}/archive.db`
-    const archive = await openArchive({ database, retention: DEFAULT_OPTIONS.retention, now })
+    const archive = await openArchive({ database, retention: MEMORY_RETENTION, now })
     const rows = counts.flatMap(([hoursAgo, count]) => {
       const time = now() - BigInt(Math.round(hoursAgo * HOUR_MS)) * 1_000_000n
       return toMessages(count, time).map((message) =>
@@ -156,10 +156,10 @@ describe('resume', () => {
     expect(await node.resumed).to.include({ status: 'done', added: 3 })
   })
 
-  it('sends no queries when it is disabled or there is no database file', async () => {
+  it('sends no queries when it is disabled, or to a stranger if there is no database file', async () => {
     const database = await fileOf(2)
     const peer = await startStorePeer(resources, () => ({}))
-    for (const options of [{ database, resume: false }, {}]) {
+    for (const options of [{ database, resume: false }, { resume: undefined }]) {
       const node = await start(options)
       expect(await node.resumed).to.deep.equal({ status: 'off' })
       await peer.dial(node)
@@ -260,7 +260,9 @@ describe('resume', () => {
     const liar = await startStorePeer(resources, endless(10))
     const failed = Promise.withResolvers<number>()
     const logger = toLogger(
-      (level) => level === 'warn' && failed.resolve(liar.requests.filter(isDownload).length)
+      (_level, _data, text) =>
+        text.startsWith('could not finish') &&
+        failed.resolve(liar.requests.filter(isDownload).length)
     )
     const node = await start({ database, logger, retention: { maxCount: 50 } })
     await liar.dial(node)

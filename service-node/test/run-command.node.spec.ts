@@ -14,7 +14,8 @@ describe('runCommand', () => {
 
   it('adds options to the flags, also inside a group, and stops at a signal [slow]', async () => {
     const started = Promise.withResolvers<{ multiaddrs?: string[] }>()
-    const logger = { ...recordLog().logger, info: started.resolve }
+    const info = (data: object, text: string) => text === 'node started' && started.resolve(data)
+    const logger = { ...recordLog().logger, info }
     const flags = `--cluster-id ${CLUSTER} --standalone --listen /ip4/127.0.0.1/tcp/0/ws --application toychat --filter-max-subscribers 1`
     const before = SIGNALS.map((name) => process.listeners(name))
     const running = runCommand(flags.split(' '), {

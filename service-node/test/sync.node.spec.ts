@@ -17,7 +17,7 @@ import { toArchivedMessage } from '../src/archive/archived-message.ts'
 import { SqliteArchive } from '../src/archive/sqlite-archive.ts'
 import { parseCommand } from '../src/cli/cli-options.ts'
 import { UsageError } from '../src/cli/flags.ts'
-import { DEFAULT_OPTIONS } from '../src/options.ts'
+import { MEMORY_RETENTION } from '../src/options.ts'
 import { CLUSTER, encodeMessage, makeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
@@ -34,7 +34,7 @@ function makeStored(count: number, minutesAgo = 10n) {
   })
 }
 
-const ARCHIVE = { retention: DEFAULT_OPTIONS.retention, now: () => 0n }
+const ARCHIVE = { retention: MEMORY_RETENTION, now: () => 0n }
 
 describe('sync', () => {
   const resources = new Resources()

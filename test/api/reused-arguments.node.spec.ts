@@ -192,18 +192,10 @@ describe('arguments that the caller changes right after the call', () => {
         }
         const resume = createResume({ archive: createMemoryArchive(), store }, options)
         const stop = new AbortController()
-        let isReported = false
-        const onProgress = (): void => {
-          isReported = true
-        }
-        const following = callAndWipe(resume.follow.bind(resume), {
-          signal: stop.signal,
-          onProgress
-        })
+        const following = callAndWipe(resume.follow.bind(resume), { signal: stop.signal })
         await waitFor('the catch-up', () => resume.state.checkedUntil !== undefined)
         stop.abort()
-        await failure(() => following)
-        return isReported
+        return (await failure(() => following)) === stop.signal.reason
       }
     ],
     [

@@ -15,7 +15,8 @@ import { SqliteArchive } from '../../service-node/src/archive/sqlite-archive.ts'
 const COUNT = 6_000
 const TEXTS = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
 const TOPIC = '/bot/1/backlog/text'
-const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
+const NO_LIMIT = { count: Infinity, periodMs: 1_000 }
+const UNLIMITED = { perService: NO_LIMIT, perAddress: NO_LIMIT }
 
 describe('a bot on SQLite [slow]', () => {
   it(`works off ${COUNT} messages of a service node in order, each one once, although its storage keeps fewer`, async () => {

@@ -26,11 +26,16 @@ export interface AccessInit {
     | 'logger'
   >
   nowMs(): number
+  /** Whether the last attempt to dial one of `peers` has failed. */
+  isPeerUnreachable(): boolean
   onRefused(reason: RefusalReason | FleetProtocol): void
 }
 
 /** Topics of one request that `authorize` is asked about at a time. */
 const TOPICS_AT_ONCE = 10
+
+/** A peer whose address has no peer id is a stranger until this node has dialed it, which takes up to five seconds. */
+const RECOGNITION_MS = 8_000
 
 /** Refusals that can mean a wrong setting. The others are what the operator has asked for. */
 const WARNINGS: Partial<Record<RefusalReason, string>> = {
@@ -41,30 +46,33 @@ const WARNINGS: Partial<Record<RefusalReason, string>> = {
   busy: 'rejected a request because too many checks are pending. Speed up your `authorize` and `validate` functions'
 }
 
-/** Decides who may do what, by `applications`, `requireContentTopics`, `authorize` and `budget`. */
+/** Decides who may do what, by `applications`, `requireContentTopics`, `authorize`, `validate` and `budget`. */
 export class Access {
   /** Whether any of these options is set. */
   readonly isRestricted: boolean
-  /** Undefined without the option `validate`, which does not make the node restricted. */
   readonly validator: Validator | undefined
   readonly #init: AccessInit
   readonly #named: Set<string>
+  /** The refused peers that may yet turn out to be named. */
+  readonly #doubtful = new Set<string>()
   readonly #authorizer: Authorizer | undefined
   /** A message counts against the first budget of its kind that has room. */
   readonly #budgets: Readonly<Record<'stored' | 'ephemeral', readonly Budgets[]>> | undefined
   readonly #searches: Searches = { running: 0, isClosed: false }
 
   constructor(init: AccessInit) {
-    const { applications, requireContentTopics, authorize, budget, peers, logger } = init.options
+    const { applications, requireContentTopics, authorize, validate, budget, peers, logger } =
+      init.options
     this.#init = init
-    this.isRestricted = requireContentTopics || (applications ?? authorize ?? budget) !== undefined
+    this.isRestricted =
+      requireContentTopics || (applications ?? authorize ?? validate ?? budget) !== undefined
     this.#named = new Set(peers.flatMap((address) => findPeerId(address) ?? []))
     const presence = toPresenceLimits(init.options.maxConnectionsPerAddress)
     this.#budgets = budget && {
       stored: [new Budgets(budget, init.nowMs)],
       ephemeral: [new Budgets(presence, init.nowMs), new Budgets(budget, init.nowMs)]
     }
-    this.validator = init.options.validate && new Validator(init.options.validate, logger)
+    this.validator = validate && new Validator(validate, logger)
     this.#authorizer =
       authorize &&
       new Authorizer(
@@ -97,8 +105,12 @@ export class Access {
       return true
     }
     this.#init.onRefused(protocol)
-    const text = `rejected a peer's ${protocol} request because this node has access restrictions. If the peer is one of your nodes, add it with --peer`
-    this.#init.options.logger.info({ peerId: peer.toString() }, text)
+    if (this.#init.options.peers.every(findPeerId)) {
+      this.#logStranger(protocol, peer)
+    } else if (!this.#doubtful.has(peer.toString())) {
+      this.#doubtful.add(peer.toString())
+      setTimeout(() => this.#logStranger(protocol, peer), RECOGNITION_MS).unref()
+    }
     return false
   }
 
@@ -206,6 +218,17 @@ export class Access {
     this.#searches.isClosed = true
     this.#authorizer?.close()
     this.validator?.close()
+  }
+
+  #logStranger(protocol: FleetProtocol, peer: PeerId): void {
+    const mayBeNamed = this.#doubtful.delete(peer.toString()) && this.#init.isPeerUnreachable()
+    if (!this.isTrusted(peer)) {
+      const advice = mayBeNamed
+        ? 'check that this node can reach it at a --peer address'
+        : 'add it with --peer'
+      const text = `rejected a peer's ${protocol} request because this node has access restrictions. If the peer is one of your nodes, ${advice}`
+      this.#init.options.logger.info({ peerId: peer.toString() }, text)
+    }
   }
 
   readonly #serves = (contentTopic: string): boolean =>

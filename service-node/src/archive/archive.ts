@@ -33,6 +33,8 @@ export interface ArchiveInit {
   readonly now: Clock
   /** The size of the largest message. */
   readonly maxMessageBytes?: number
+  /** Called when a limit of the retention has deleted messages. */
+  readonly onDeleted?: (limit: keyof Retention) => void
 }
 
 /** Small values to store by key, or functions that update a value within the transaction. Undefined removes the key. */

@@ -1,5 +1,7 @@
+import type { Clock } from '../clock.ts'
 import { type Marks, NO_MARKS } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
+import { noteLateArrivals } from './late-arrivals.ts'
 
 /** Messages and marks that are committed together, and the promise of the caller. */
 export interface Insertion {
@@ -14,6 +16,11 @@ type Listener = (added: readonly ArchivedMessage[]) => void
 /** Base class of both archives. Commits insertions that arrive at about the same time in one transaction. */
 export abstract class BatchingArchive {
   readonly #listeners = new Set<Listener>()
+  readonly #now: Clock
+
+  constructor(now: Clock) {
+    this.#now = now
+  }
 
   async insert(message: ArchivedMessage): Promise<boolean> {
     const [isNew = false] = await this.insertAll([message])
@@ -22,7 +29,12 @@ export abstract class BatchingArchive {
 
   insertAll(messages: readonly ArchivedMessage[], marks = NO_MARKS): Promise<readonly boolean[]> {
     return new Promise((resolve, reject) => {
-      this.enqueue({ messages, marks, resolve, reject })
+      this.enqueue({
+        messages,
+        marks: noteLateArrivals(marks, messages, this.#now()),
+        resolve,
+        reject
+      })
     })
   }
 

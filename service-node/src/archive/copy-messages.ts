@@ -1,5 +1,4 @@
-import { existsSync, realpathSync, statSync, writeFileSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { existsSync, realpathSync, statSync } from 'node:fs'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
 import { systemClock } from '../clock.ts'
@@ -7,6 +6,7 @@ import { errorMessage, ServiceNodeError } from '../errors.ts'
 import { isPostgresUrl } from '../input/locations.ts'
 import type { Archive } from './archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
+import { findStored } from './find-stored.ts'
 import type { Key, MessageSource } from './message-source.ts'
 import { openArchive } from './open-archive.ts'
 import { PostgresSource } from './postgres-source.ts'
@@ -25,6 +25,8 @@ export interface CopyProgress {
   readonly added: number
   /** Those of them that were removed from the target, and so are not copied. */
   readonly removed: number
+  /** The messages that were deleted from the target because they had been removed from the source. */
+  readonly deleted: number
 }
 
 /** A transaction has at most this many messages, and about this many bytes. That bounds the memory. */
@@ -35,7 +37,7 @@ const BEFORE_ALL: Key = { timestamp: -(2n ** 63n), hash: new Uint8Array() }
 const IS_SAME = 'is the same database as --database'
 
 /**
- * Adds the messages of one database to another, oldest first. It keeps no position, but asks the target what it lacks: so a second
+ * Repeats the removals of one database in another, and adds its messages, oldest first. It keeps no position, but asks the target what it lacks: so a second
  * run skips what the first has copied, and still finds a message that has arrived late.
  *
  * Drops the locks of this process on SQLite files, so it is for a process of its own.
@@ -74,7 +76,9 @@ async function copy(
   target: Archive,
   onProgress: (progress: CopyProgress) => void
 ): Promise<CopyProgress> {
-  const progress = { total: await reading(() => source.count()), done: 0, added: 0, removed: 0 }
+  const total = await reading(() => source.count())
+  const deleted = await copyRemovals(source, target)
+  const progress = { total, done: 0, added: 0, removed: 0, deleted }
   onProgress({ ...progress })
   for (let after: Key | undefined = BEFORE_ALL; after !== undefined; ) {
     const start: Key = after
@@ -97,28 +101,28 @@ async function copy(
   return progress
 }
 
-async function findMissing({ pages }: Archive, keys: readonly Key[]): Promise<Key[]> {
-  const { rows } = await pages.readPage({
-    hashes: keys.map(({ hash }) => hash),
-    order: 'timestamp-hash',
-    contentTopics: [],
-    forward: true,
-    limit: keys.length,
-    includeData: false,
-    maxBytes: Infinity
-  })
-  if (rows.length === keys.length) {
-    return []
+/** Returns how many messages it has deleted from the target. */
+async function copyRemovals(source: MessageSource, target: Archive): Promise<number> {
+  let deleted = 0
+  let keys = await reading(() => source.readRemoved(undefined, BATCH_KEYS))
+  while (keys.length > 0) {
+    deleted += await writing(() => target.remove(keys))
+    keys = await reading(() => source.readRemoved(keys.at(-1), BATCH_KEYS))
   }
-  const present = new Set(rows.map(({ hash }) => hash && toHex(hash)))
-  return keys.filter(({ hash }) => !present.has(toHex(hash)))
+  if (deleted > 0) {
+    await writing(() => target.finishRemoval())
+  }
+  return deleted
+}
+
+async function findMissing(target: Archive, keys: readonly Key[]): Promise<Key[]> {
+  const hashes = keys.map(({ hash }) => hash)
+  const stored = await findStored(target, hashes)
+  return stored.size === keys.length ? [] : keys.filter(({ hash }) => !stored.has(toHex(hash)))
 }
 
 /** Opens the target as a node does, but deletes nothing, and does not wait for a database that is down. */
 async function openTarget(database: string): Promise<Archive> {
-  if (!isPostgresUrl(database) && !existsSync(database) && existsSync(dirname(database))) {
-    writeFileSync(database, '', { mode: 0o600, flag: 'a' }) // As for a backup, other users cannot read it.
-  }
   const retention = { maxAgeMs: Infinity, maxCount: Infinity }
   const archive = await openArchive({ database, retention, now: systemClock })
   const { lastError } = archive

@@ -11,6 +11,8 @@ export interface MessageSource {
   readKeys(after: Key, limit: number): Awaitable<Key[]>
   /** Returns the messages that still exist, until they have `maxBytes`. Removes the keys that it has dealt with, at least one. */
   take(keys: Key[], maxBytes: number): Awaitable<ArchivedMessage[]>
+  /** Returns the messages that were removed, in the order of their hashes. */
+  readRemoved(after: Key | undefined, limit: number): Awaitable<Key[]>
   close(): Awaitable<void>
 }
 

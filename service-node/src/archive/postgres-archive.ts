@@ -1,6 +1,13 @@
 import { setTimeout as delay, setImmediate } from 'node:timers/promises'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { type Archive, type ArchiveInit, type Mark, PROBE, type RemovalSummary } from './archive.ts'
+import {
+  type Archive,
+  type ArchiveInit,
+  type Mark,
+  PROBE,
+  type RemovalSummary,
+  type Retention
+} from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isBadValue, isDown, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
@@ -73,12 +80,15 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   #lastError: Error | undefined
 
   constructor(init: ArchiveInit) {
-    super()
+    super(init.now)
     this.#database = new PostgresDatabase(init.database, (cause) => this.#onFailure(cause))
     this.#tombstones = new PostgresTombstones(this.#database)
     this.#init = init
     const { maxBytes = Infinity } = init.retention
-    this.#space = maxBytes === Infinity ? undefined : new PostgresSpace(this.#database, maxBytes)
+    this.#space =
+      maxBytes === Infinity
+        ? undefined
+        : new PostgresSpace(this.#database, maxBytes, init.onDeleted)
     this.pages = new PostgresPages(this.#database)
     this.keys = new KeyReader((...values) => query<KeyRow>(this.#database, KEYS_SQL, values))
     this.#tombstones.watch({
@@ -175,10 +185,10 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     if (!this.#isPrepared) {
       return
     }
-    await this.#deleteUntil(findRetentionStart(this.#init), new Uint8Array())
+    await this.#deleteUntil(findRetentionStart(this.#init), new Uint8Array(), 'maxAgeMs')
     // Otherwise only the next push would show that nothing can be stored. It is small, because it leaves a dead row each time.
     await this.#probe(SMALL_PROBE_BYTES).catch(() => {}) // `lastError` has the reason.
-    if (this.#space === undefined) {
+    if (this.#space === undefined && this.#init.retention.maxCount < Infinity) {
       await this.#deleteBeyondCount()
     }
     await this.#recount()
@@ -226,7 +236,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       [Math.min(this.#init.retention.maxCount, Number.MAX_SAFE_INTEGER)]
     )
     if (excess !== undefined) {
-      await this.#deleteUntil(excess.timestamp, excess.hash)
+      await this.#deleteUntil(excess.timestamp, excess.hash, 'maxCount')
     }
   }
 
@@ -247,11 +257,14 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     }
   }
 
-  async #deleteUntil(timestamp: bigint, hash: Uint8Array): Promise<void> {
+  async #deleteUntil(timestamp: bigint, hash: Uint8Array, limit: keyof Retention): Promise<void> {
     const sql = `DELETE FROM messages WHERE ctid = ANY(ARRAY(
       SELECT ctid FROM messages WHERE (timestamp, hash) <= ($1, $2) ORDER BY timestamp, hash LIMIT ${MAX_DELETED}))`
     for (let isDone = false; !isDone && !this.#closed.signal.aborted; ) {
       const { rowCount } = await this.#database.query(sql, [timestamp, Buffer.from(hash)])
+      if (rowCount) {
+        this.#init.onDeleted?.(limit)
+      }
       isDone = rowCount !== MAX_DELETED
     }
   }

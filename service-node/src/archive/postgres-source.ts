@@ -5,6 +5,7 @@ import { PostgresDatabase, query } from './postgres-database.ts'
 import { BY_HASH } from './postgres-pages.ts'
 import { inspectSchema } from './postgres-schema.ts'
 import { DIGEST_PREFIX } from './postgres-topics.ts'
+import { fromTombstone, LIST_TOMBSTONES, type Tombstone, toTombstoneKey } from './tombstones.ts'
 
 const TIMED_OUT = '57014'
 
@@ -71,6 +72,11 @@ export class PostgresSource implements MessageSource {
         ? { ...row, contentTopic: decodeWakuMessage(row.encoded).contentTopic }
         : row
     )
+  }
+
+  async readRemoved(after: Key | undefined, limit: number): Promise<Key[]> {
+    const values = [toTombstoneKey(after?.hash ?? new Uint8Array()), limit]
+    return (await query<Tombstone>(this.#database, LIST_TOMBSTONES, values)).map(fromTombstone)
   }
 
   close(): Promise<void> {

@@ -1,5 +1,6 @@
 // The files of PostgreSQL do not shrink when rows are deleted, so their size does not say how much to delete. Triggers add up what
 // each row costs instead. They see every writer: other nodes, those of earlier releases, and psql.
+import type { ArchiveInit } from './archive.ts'
 import { type PostgresDatabase, type Queryable, query } from './postgres-database.ts'
 
 /** What the smallest row takes in the table and its seven indexes, whose pages are never full. */
@@ -84,10 +85,12 @@ export class PostgresSpace {
   readonly budget: number
   readonly #database: PostgresDatabase
   readonly #maxBytes: number
+  readonly #onDeleted: ArchiveInit['onDeleted']
   #deletedBytes = 0
   #isVacuuming = false
 
-  constructor(database: PostgresDatabase, maxBytes: number) {
+  constructor(database: PostgresDatabase, maxBytes: number, onDeleted: ArchiveInit['onDeleted']) {
+    this.#onDeleted = onDeleted
     this.#database = database
     this.#maxBytes = maxBytes
     this.budget = Math.floor(maxBytes * LIVE_SHARE)
@@ -123,6 +126,9 @@ export class PostgresSpace {
         return isOver(before) ? await this.#delete(client, before, maxCount) : before
       })
       isStuck = usage.count === known.count && usage.bytes === known.bytes
+      if (!isStuck) {
+        this.#onDeleted?.(known.count > maxCount ? 'maxCount' : 'maxBytes')
+      }
       this.#vacuumIfDue()
     }
     return usage

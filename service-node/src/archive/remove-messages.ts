@@ -10,8 +10,8 @@ export interface RemoveResult {
   /** The number of messages that were removed or, in a dry run, that would have been removed. */
   readonly count: number
   /**
-   * The hex-encoded hashes of any specified messages that weren't found in the database. Empty when
-   * removing by topic.
+   * The hex-encoded hashes of any specified messages that weren't found in the database. Those
+   * that you specified by anchor won't be stored if they arrive later. Empty when removing by topic.
    */
   readonly notFound: readonly string[]
 }
@@ -43,7 +43,7 @@ export async function removeMessages(
   selection: Selection,
   { dryRun, signal, onRows }: RemoveCall
 ): Promise<RemoveResult> {
-  const notFound = new Set('hashes' in selection ? selection.hashes : [])
+  const notFound = new Map('hashes' in selection ? selection.hashes : [])
   let [count, pauseMs] = [0, 0]
   try {
     for (const query of toQueries(selection)) {
@@ -62,6 +62,14 @@ export async function removeMessages(
       } while (page.next !== undefined)
     }
     if (!dryRun) {
+      // A tombstone needs the timestamp, so only an anchor can block a message that has yet to arrive.
+      const absent = [...notFound].flatMap(([hex, timestamp]) =>
+        timestamp === undefined ? [] : { hash: fromHex(hex), timestamp }
+      )
+      while (absent.length > 0) {
+        await delay(pauseMs, undefined, { signal })
+        count += await removals.remove(absent.splice(0, BATCH.limit), signal)
+      }
       await removals.finishRemoval()
     }
   } catch (cause) {
@@ -69,14 +77,14 @@ export async function removeMessages(
     const progress = count > 0 && !dryRun ? ` (${count} removed before the error)` : ''
     throw toDatabaseError(`cannot remove messages${progress}`, cause)
   }
-  return { count, notFound: [...notFound] }
+  return { count, notFound: [...notFound.keys()] }
 }
 
 function* toQueries(selection: Selection): Generator<PageQuery> {
   if ('hashes' in selection) {
-    for (let start = 0; start < selection.hashes.length; start += BATCH.limit) {
-      const hashes = selection.hashes.slice(start, start + BATCH.limit).map((hex) => fromHex(hex))
-      yield { ...QUERY, contentTopics: [], hashes }
+    const hashes = [...selection.hashes.keys()].map((hex) => fromHex(hex))
+    while (hashes.length > 0) {
+      yield { ...QUERY, contentTopics: [], hashes: hashes.splice(0, BATCH.limit) }
     }
   } else {
     const { contentTopic, since: timeFrom, until } = selection

@@ -1,7 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { setImmediate } from 'node:timers'
 import { warnOnce } from '../input/text.ts'
-import type { Archive, ArchiveInit, Marks, RemovalSummary } from './archive.ts'
+import type { Archive, ArchiveInit, Marks, RemovalSummary, Retention } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
@@ -55,6 +55,8 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #prepared: Prepared
   #pending: Insertion[] = []
   #count = 0
+  /** The limits that have deleted messages in the current transaction. */
+  readonly #exceeded = new Set<keyof Retention>()
   /** Changes when another program writes to the database. */
   #version: unknown
   /** The number of removals that `#count` reflects. */
@@ -70,7 +72,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
    * @throws a {@link ServiceNodeError} if the file cannot be opened, or another node has locked it
    */
   constructor(init: ArchiveInit, onClose?: () => void) {
-    super()
+    super(init.now)
     this.#init = init
     this.#onClose = onClose
     this.#file = new SqliteFile(init.database)
@@ -185,8 +187,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       for (let deleted = MAX_DELETED; deleted === MAX_DELETED; ) {
         deleted = this.#transact(() => {
           const { changes } = this.#database.prepare(DELETE_EXPIRED).run(start, MAX_DELETED)
-          this.#count -= Number(changes)
-          return Number(changes)
+          return this.#noteDeleted(Number(changes), 'maxAgeMs')
         })
       }
       const before = findKeptSince(this.#init, this.isFull ? this.findOldestTimestamp() : undefined)
@@ -322,7 +323,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       )
     })
     this.#count += areNew.flat().filter(Boolean).length
-    this.#deleteOldest(this.#count - this.#init.retention.maxCount)
+    this.#deleteOldest(this.#count - this.#init.retention.maxCount, 'maxCount')
     this.#deleteBeyondBytes(Infinity)
     return areNew
   }
@@ -330,6 +331,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #transact<T>(change: () => T): T {
     this.#replaceLostLog()
     this.#database.exec('BEGIN IMMEDIATE')
+    this.#exceeded.clear()
     let [count, result] = [this.#count, undefined as T]
     try {
       this.#recount()
@@ -348,6 +350,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     }
     this.#replaceLostLog()
     this.#file.limitLog(this.#prepared.space.maxLogBytes)
+    this.#exceeded.forEach((limit) => this.#init.onDeleted?.(limit))
     return result
   }
 
@@ -384,17 +387,25 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     }
   }
 
-  #deleteOldest(count: number): void {
+  #deleteOldest(count: number, limit: keyof Retention): void {
     if (count > 0) {
-      this.#count -= Number(this.#prepared.deleteOldest.run(count).changes)
+      this.#noteDeleted(Number(this.#prepared.deleteOldest.run(count).changes), limit)
     }
+  }
+
+  #noteDeleted(count: number, limit: keyof Retention): number {
+    this.#count -= count
+    if (count > 0) {
+      this.#exceeded.add(limit)
+    }
+    return count
   }
 
   /** Only deleting shows how many pages a message frees. The last message always stays. */
   #deleteBeyondBytes(maxDeleted: number): void {
     const minCount = Math.max(this.#count - maxDeleted, 1)
     while (this.#count > minCount && this.#prepared.space.room < 0) {
-      this.#deleteOldest(1)
+      this.#deleteOldest(1, 'maxBytes')
     }
   }
 }

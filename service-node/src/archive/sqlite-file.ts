@@ -1,4 +1,13 @@
-import { closeSync, existsSync, fstatSync, openSync, readSync, rmSync } from 'node:fs'
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fstatSync,
+  openSync,
+  readSync,
+  rmSync,
+  statSync
+} from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 import { isOnFullDisk } from './sqlite-disk.ts'
 import { lockDatabase } from './sqlite-lock.ts'
@@ -141,9 +150,14 @@ export function readHeader(path: string): { readonly usesLog: boolean } | undefi
 
 /** Creates the file if it is missing, and returns its path. SQLite also takes URIs as names. */
 function createFile(name: string): string {
+  const isMissing = !existsSync(name)
   const database = new DatabaseSync(name)
   try {
-    return String(database.prepare('PRAGMA database_list').get()?.file)
+    const path = String(database.prepare('PRAGMA database_list').get()?.file)
+    if (isMissing && path !== '' && statSync(path).size === 0) {
+      chmodSync(path, 0o600) // SQLite gives the log the same mode.
+    }
+    return path
   } finally {
     database.close()
   }

@@ -8,11 +8,15 @@ import { COLUMNS, KEYS_SQL, type Key, type MessageSource, NOT_OF_A_NODE } from '
 import { backUp, findSource, isOfNode } from './sqlite-backup.ts'
 import { readHeader } from './sqlite-file.ts'
 import { SCHEMA_VERSION } from './sqlite-schema.ts'
+import { fromTombstone, LIST_TOMBSTONES, type Tombstone, toTombstoneKey } from './tombstones.ts'
 
 const BUSY_TIMEOUT_MS = 10_000
 
 /** Some versions of Node.js read a text only up to its first NUL. */
 const MESSAGE_SQL = `SELECT ${COLUMNS}, CAST(content_topic AS BLOB) AS topic FROM messages WHERE hash = ?`
+
+/** The files of the first release may lack this table. */
+const FIND_MARKS = "SELECT 1 FROM sqlite_schema WHERE name = 'marks'"
 
 /** Reads the SQLite file of a node, and neither changes it nor creates a file beside it. Each read is a short transaction of its own. */
 export class SqliteSource implements MessageSource {
@@ -70,6 +74,13 @@ export class SqliteSource implements MessageSource {
       keys.splice(0, taken)
       return messages
     })
+  }
+
+  readRemoved(after: Key | undefined, limit: number): Key[] {
+    const hasMarks = this.#read(FIND_MARKS, (table) => table.get() !== undefined)
+    const start = toTombstoneKey(after?.hash ?? new Uint8Array())
+    const rows = hasMarks ? this.#read(LIST_TOMBSTONES, (list) => list.all(start, limit)) : []
+    return (rows as unknown as Tombstone[]).map(fromTombstone)
   }
 
   close(): void {

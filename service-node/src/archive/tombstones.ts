@@ -1,6 +1,6 @@
 // A removed message leaves a tombstone: a mark whose key has its hash, and whose value is its timestamp. Marks need no further
 // rights in PostgreSQL, and earlier releases ignore those that they do not know.
-import { toHex } from 'waku-light/message'
+import { fromHex, toHex } from 'waku-light/message'
 import type { Mark, RemovalSummary } from './archive.ts'
 import type { Key } from './message-source.ts'
 
@@ -8,6 +8,15 @@ export const TOMBSTONE_PREFIX = 'removed/'
 
 /** Selects tombstones older than a parameter. The bounds are letters, because many collations of PostgreSQL ignore a slash. */
 export const IS_OLDER_TOMBSTONE = `key > 'removed' AND key < 'removee' AND value < ?`
+
+/** Reads the tombstones that follow a key, up to a limit. */
+export const LIST_TOMBSTONES = `SELECT key, value FROM marks WHERE key > ? AND key < 'removee' ORDER BY key LIMIT ?`
+
+/** A row of {@link LIST_TOMBSTONES}. */
+export interface Tombstone {
+  readonly key: string
+  readonly value: Uint8Array
+}
 
 /** The mark from which a running node learns that another process has removed messages. */
 export const SUMMARY_KEY = 'removals'
@@ -17,6 +26,10 @@ const TIME_OFFSET = 2n ** 63n
 
 export function toTombstoneKey(hash: Uint8Array): string {
   return TOMBSTONE_PREFIX + toHex(hash)
+}
+
+export function fromTombstone({ key, value }: Tombstone): Key {
+  return { hash: fromHex(key.slice(TOMBSTONE_PREFIX.length)), timestamp: decodeTime(value) ?? 0n }
 }
 
 export function encodeTime(timestamp: bigint): Buffer {

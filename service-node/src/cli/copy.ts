@@ -12,7 +12,8 @@ The source is not modified, and nodes that use it can keep running. The target r
 message that was acknowledged before the command started. If the target is an SQLite file, first
 stop any node that uses it.
 
-The command only adds missing messages, so you can run it again after an interruption, or after
+Messages that you have removed from the source are removed from the target too. Otherwise the
+command only adds missing messages, so you can run it again after an interruption, or after
 stopping the nodes that use the source.`
 
 const PROGRESS_INTERVAL_MS = 2_000
@@ -40,14 +41,15 @@ export async function runCopy(
   const [source, target] = [toDatabase(database), toDatabase(to, '--to')]
   const { copyMessages } = await import('../archive/copy-messages.ts')
   let reportedAtMs = -Infinity
-  const { done, added, removed } = await copyMessages(source, target, (progress) => {
+  const { done, added, removed, deleted } = await copyMessages(source, target, (progress) => {
     if (performance.now() - reportedAtMs >= PROGRESS_INTERVAL_MS) {
       reportedAtMs = performance.now()
       report(formatProgress(progress))
     }
   })
   const skipped = removed === 0 ? '' : `; skipped ${removed} that had been removed from the target`
-  return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added - removed}${skipped}`
+  const repeated = deleted === 0 ? '' : `; removed ${deleted} that had been removed from the source`
+  return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added - removed}${skipped}${repeated}`
 }
 
 function formatProgress({ done, total }: CopyProgress): string {

@@ -1,4 +1,4 @@
-import { DEFAULT_OPTIONS } from '../options.ts'
+import { DEFAULT_OPTIONS, MEMORY_RETENTION } from '../options.ts'
 import { LOG_LEVELS } from './cli-options.ts'
 
 const {
@@ -7,8 +7,6 @@ const {
   maxConnections,
   maxConnectionsPerAddress,
   rateLimits,
-  retention,
-  resume,
   filter
 } = DEFAULT_OPTIONS
 
@@ -40,9 +38,10 @@ Network
 Archive
   --database <file|url>           SQLite file for a single node, or a postgres:// URL that
                                   several nodes can share (default: in memory)
-  --retention-hours <n>           how many hours to keep messages, or 'unlimited' (default: ${retention.maxAgeMs / 3_600_000})
+  --retention-hours <n>           how many hours to keep messages, or 'unlimited'
+                                  (default: unlimited with --database, otherwise ${MEMORY_RETENTION.maxAgeMs / 3_600_000})
   --retention-count <n>           maximum number of messages to keep, or 'unlimited'
-                                  (default: ${retention.maxCount})
+                                  (default: unlimited with --database, otherwise ${MEMORY_RETENTION.maxCount})
   --retention-bytes <size>        maximum database size on disk, such as 10GB (default: unlimited)
 
 Access (unrestricted by default)
@@ -61,8 +60,9 @@ Sync and resume
   --sync                          sync stored messages with other nodes
   --sync-interval <s>             time between sync sessions, in seconds (default: 300)
   --sync-range <s>                maximum age of the messages to sync, in seconds (default: 3600)
-  --resume-hours <n>              on startup, fetch missed messages up to this many hours old;
-                                  0 turns this off (default: ${resume.windowMs / 3_600_000} with --database, otherwise 0)
+  --resume-hours <n>              fetch missed messages up to this many hours old; 0 turns this off
+                                  (default: the whole history of --peer nodes that run this
+                                  software, and with --database, 6 hours from other peers)
 
 Limits
   --max-message-bytes <n>         maximum size of an encoded message, in bytes or with a unit,

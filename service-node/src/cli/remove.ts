@@ -1,14 +1,14 @@
 import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { parseTime } from 'waku-light/internal'
 import { fromHex, toDate, toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import { toStoredMessage } from '../archive/archived-message.ts'
 import { removeMessages } from '../archive/remove-messages.ts'
+import { errorMessage } from '../errors.ts'
 import { toDatabase } from '../input/locations.ts'
 import { type Selection, toSelection } from '../input/removal.ts'
-import { unwrap } from '../input/text.ts'
 import { parseCommandFlags, UsageError } from './flags.ts'
-import { parseTime } from './units.ts'
 
 const USAGE =
   'waku-light-service-node remove --database messages.sqlite <message hash|message.anchor>...'
@@ -20,12 +20,16 @@ Removes messages from an SQLite file or a PostgreSQL database and prevents them 
 again. Nodes that use the database can keep running.
 
 Specify each message by its hash, its anchor (the 64-character id that your app reads from
-message.anchor), or a URL that contains the anchor.
+message.anchor), or a URL that contains the anchor. An anchor also blocks a message that hasn't
+arrived yet.
 
   --content-topic <topic>   select all messages on this topic
   --since <time>            select only messages at or after this time, such as 2027-01-03T10:00Z
   --until <time>            select only messages before this time
   --yes                     remove the topic's messages; without this flag, they are only listed
+
+Times are written as for waku-light history: 2h, 2027-01-03 or '2027-01-03 10:00 UTC'. Without a
+zone, a time is in this computer's time zone.
 
 A removal cannot be undone and applies only to this database.`
 
@@ -77,6 +81,12 @@ export async function runRemove(
   const { openRemovals } = await import('../archive/open-removals.ts')
   const removals = await openRemovals(toDatabase(database))
   try {
+    const hashes = isByTopic ? [] : [...selection.hashes.keys()]
+    const tombstones = await removals.findRemoved(hashes.map((hex) => fromHex(hex)))
+    const removedBefore = new Set(hashes.filter((_, index) => tombstones[index] !== undefined))
+    if (isByTopic) {
+      print(formatRange(selection))
+    }
     let room = isByTopic ? MAX_LISTED : Infinity
     const { count, notFound } = await removeMessages(removals, selection, {
       dryRun,
@@ -89,9 +99,10 @@ export async function runRemove(
     if (isByTopic && count > MAX_LISTED) {
       print(`and ${count - MAX_LISTED} more`)
     }
-    const timestamps = await removals.findRemoved(notFound.map((hex) => fromHex(hex)))
-    for (const [index, hex] of notFound.entries()) {
-      print(`${timestamps[index] === undefined ? 'not found' : 'already removed'}: ${hex}`)
+    for (const hex of notFound) {
+      const isBlocked = !isByTopic && selection.hashes.get(hex) !== undefined
+      const absence = isBlocked ? 'not found, but blocked in case it arrives' : 'not found'
+      print(`${removedBefore.has(hex) ? 'already removed' : absence}: ${hex}`)
     }
     print(formatResult(count, selection, dryRun))
   } finally {
@@ -112,6 +123,9 @@ function select(
 ): Selection {
   if (topic === undefined && (since ?? until) !== undefined) {
     throw new UsageError('--since and --until require --content-topic')
+  }
+  if (messages.length > 0 && (since ?? until) !== undefined) {
+    throw new UsageError("unexpected argument. Quote a time that has a space: '2027-01-03 10:00'")
   }
   if ((topic === undefined) === (messages.length === 0)) {
     throw new UsageError(
@@ -136,14 +150,18 @@ function select(
   }
 }
 
-function toTime(flag: string, text: string | undefined): Date | undefined {
-  const time = text === undefined ? undefined : parseTime(unwrap(text))
-  if (text !== undefined && time === undefined) {
-    throw new UsageError(
-      `--${flag} must be a date and time with a time zone, such as 2027-01-03T10:00Z or 2027-01-03T11:00+01:00, or a UTC date, such as 2027-01-03`
-    )
+function toTime(flag: string, text: string | undefined): bigint | undefined {
+  try {
+    return text === undefined ? undefined : parseTime(`--${flag}`, text, Date.now())
+  } catch (error) {
+    throw new UsageError(errorMessage(error))
   }
-  return time
+}
+
+function formatRange({ since, until }: { since?: bigint; until?: bigint }): string {
+  const format = (time: bigint): string => toDate(time).toISOString()
+  const start = since === undefined ? 'the oldest message' : format(since)
+  return `selected from ${start} ${until === undefined ? 'onwards' : `to just before ${format(until)}`}`
 }
 
 function formatResult(count: number, selection: Selection, dryRun: boolean): string {

@@ -28,15 +28,3 @@ export function parsePeriod(text: string): number | undefined {
     ) ?? []
   return Number(count) * (UNIT_MS[unit] ?? 0) || undefined
 }
-
-/** Reads an ISO 8601 time with its zone, or a day in UTC. Returns undefined for other text, and for a day that does not exist. */
-export function parseTime(text: string): Date | undefined {
-  const [, day = '', time = '00:00Z'] =
-    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?(?:Z|[+-]\d\d:?\d\d)))?$/.exec(
-      text.toUpperCase()
-    ) ?? []
-  const date = new Date(`${day}T${time}`)
-  // `Date` would turn 30 February into a day in March.
-  const exists = !Number.isNaN(date.getTime()) && new Date(day).toJSON()?.startsWith(day)
-  return exists ? date : undefined
-}

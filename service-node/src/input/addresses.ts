@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { parseAddress } from 'waku-light'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { parseAddress } from 'waku-light/internal'
 import { errorMessage } from '../errors.ts'
 import { hideSecrets, IS_EMPTY, toList, unwrap } from './text.ts'
 

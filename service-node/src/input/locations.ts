@@ -38,6 +38,11 @@ export function toDatabase(given: string, parameter = 'database'): string {
   return toPath(parameter, given)
 }
 
+/** Whether a result of {@link toDatabase} is one of SQLite's names for a database in memory. */
+export function isInMemory(database: string): boolean {
+  return /^:memory:$|^file:(:memory:|.*[?&]mode=memory)/.test(database)
+}
+
 /** Whether a result of {@link toDatabase} names a PostgreSQL database. */
 export function isPostgresUrl(database: string): boolean {
   return /^postgres(ql)?:/.test(database)

@@ -1,7 +1,7 @@
-// A removal cannot be undone, so this guesses nothing. Its errors do not quote a value, which may be a stray part of a password.
-import { createHash } from 'node:crypto'
+// A removal cannot be undone, so this guesses nothing.
 import { isUint8Array } from 'node:util/types'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { parseAnchor } from 'waku-light/internal'
 import { MESSAGE_HASH_BYTES, type TimeInput, toHex, toNanoseconds } from 'waku-light/message'
 import { unwrap } from './text.ts'
 
@@ -17,7 +17,8 @@ export interface TopicRange {
 /**
  * The messages to remove: either the messages on a content topic, or individual messages. You can
  * specify a message by its `anchor` (the cursor that apps use to link to it), by a URL that
- * contains the anchor, or by its hash (as bytes or a hex string).
+ * contains the anchor, or by its hash (as bytes or a hex string). A string can list several,
+ * separated by white space or commas.
  */
 export type RemoveTarget = TopicRange | string | Uint8Array | readonly (string | Uint8Array)[]
 
@@ -27,16 +28,18 @@ export interface RemoveOptions {
   readonly dryRun?: boolean | undefined
 }
 
-/** A checked {@link RemoveTarget}. The hashes are distinct and in hex. */
+/** A checked {@link RemoveTarget}. `hashes` maps each hash, in hex, to the timestamp in its anchor. */
 export type Selection =
-  | { readonly hashes: readonly string[] }
+  | { readonly hashes: ReadonlyMap<string, bigint | undefined> }
   | { readonly contentTopic: string; readonly since?: bigint; readonly until?: bigint }
 
-// The layout of an anchor is in `src/base/message/anchor.ts` of waku-light.
-const ANCHOR_CANDIDATES = /(?=(A[\w-]{63}))/g
-const MESSAGE_VERSION = 2
-const HASH_AT = 9
-const CHECKSUM_AT = 42
+/** A link can have commas of its own, so one only separates after an anchor or a hash, or before one of those or another link. */
+const SEPARATOR =
+  /[\s"<>{}\\，、；]+|(?<=[\w-]{56}\W{0,3})[,;|]|[,;|](?=\W{0,3}(?:[\w-]{32}|[\w.-]{1,99}(?::\/|\.[a-z]+)\/|[/?#]))/
+const MARKDOWN_LABEL = /\[[^[\]]*\](?=\()/g
+/** A hash that is joined to another entry in any other way must not pass for a part of a link. */
+const JOINED_HASH = /(?:^\W*|[\w-]{56}[^\w=#-]{1,3})(?:0x)?[\da-f]{64}/
+const HASH = /^\W*(?:0x)?([\da-f]{64})\W*$/i
 
 /** In nanoseconds, this is in 1973. In microseconds or larger units, it is far in the future. */
 const MIN_TIME = 10n ** 17n
@@ -46,10 +49,15 @@ export function toSelection(target: RemoveTarget): Selection {
   if (typeof target === 'object' && target !== null && 'contentTopic' in target) {
     return toRange(target)
   }
-  const messages: unknown[] = [target].flat()
-  const toName = (index: number): string =>
-    messages.length === 1 ? 'the message to remove' : `message ${index + 1} of ${messages.length}`
-  return { hashes: [...new Set(messages.map((one, index) => toHash(one, toName(index))))] }
+  const entries = [target].flat().flatMap(toEntries)
+  const hashes = new Map<string, bigint | undefined>()
+  for (const [index, { value, label }] of entries.entries()) {
+    const name =
+      entries.length === 1 ? 'the message to remove' : `message ${index + 1} of ${entries.length}`
+    const [hash, timestamp] = toKey(value, name + label)
+    hashes.set(hash, timestamp ?? hashes.get(hash))
+  }
+  return { hashes }
 }
 
 /** @throws an {@link InvalidArgumentError} if an option is not valid */
@@ -88,28 +96,31 @@ function toTime(time: TimeInput | undefined, name: string): bigint | undefined {
   return time === undefined ? undefined : toNanoseconds(time, name)
 }
 
-function toHash(message: unknown, name: string): string {
-  if (isUint8Array(message) && message.length === MESSAGE_HASH_BYTES) {
-    return toHex(message)
-  }
-  const text = typeof message === 'string' ? unwrap(message) : ''
-  if (/^(0x)?[0-9a-f]{64}$/i.test(text)) {
-    return text.slice(-64).toLowerCase()
-  }
-  const candidates = new Set([...text.matchAll(ANCHOR_CANDIDATES)].map(([, digits = '']) => digits))
-  const anchors = [...candidates].map((one) => Buffer.from(one, 'base64url')).filter(hasChecksum)
-  const [anchor, ...others] = anchors.filter(([version]) => version === MESSAGE_VERSION)
-  if (anchor === undefined || others.length > 0) {
-    const problem =
-      anchor === undefined && anchors.length > 0
-        ? "is a page cursor, which points between two messages. Pass the message's own anchor (message.anchor)"
-        : 'is not a valid anchor or message hash. Expected a single 64-character value'
-    throw new InvalidArgumentError(name, problem)
-  }
-  return toHex(anchor.subarray(HASH_AT, HASH_AT + MESSAGE_HASH_BYTES))
+/** Splits a list. Errors quote only the entries of a list, because a lone value may be a stray part of a password. */
+function toEntries(given: unknown): { value: unknown; label: string }[] {
+  const texts =
+    typeof given === 'string' ? unwrap(given).replace(MARKDOWN_LABEL, ' ').split(SEPARATOR) : []
+  const values = texts.filter((text) => /[\p{L}\d]/u.test(text))
+  return values.length > 1
+    ? values.map((value) => ({ value, label: ` (${JSON.stringify(value.slice(0, 200))})` }))
+    : [{ value: values[0] ?? given, label: '' }]
 }
 
-function hasChecksum(anchor: Buffer): boolean {
-  const digest = createHash('sha256').update(anchor.subarray(0, CHECKSUM_AT)).digest()
-  return anchor.subarray(CHECKSUM_AT).equals(digest.subarray(0, anchor.length - CHECKSUM_AT))
+function toKey(value: unknown, name: string): [hash: string, timestamp?: bigint] {
+  if (isUint8Array(value) && value.length === MESSAGE_HASH_BYTES) {
+    return [toHex(value)]
+  }
+  const text = typeof value === 'string' ? value : ''
+  const hash = HASH.exec(text)?.[1]
+  if (hash !== undefined) {
+    return [hash.toLowerCase()]
+  }
+  const anchor = JOINED_HASH.test(text) ? undefined : parseAnchor(text)
+  if (!anchor?.isMessage) {
+    const problem = anchor
+      ? "is a page cursor, which points between two messages. Pass the message's own anchor (message.anchor)"
+      : 'is not a valid anchor or message hash. Expected a single 64-character value'
+    throw new InvalidArgumentError(name, problem)
+  }
+  return [toHex(anchor.messageHash), anchor.timestamp]
 }

@@ -78,7 +78,7 @@ export class ConnectionLimits {
     this.#init = init
     this.handshakeTimeoutMs = init.handshakeTimeoutMs
     this.maxWebSocketBytes = Math.max(WEBSOCKET_BYTES, 2 * init.maxMessageBytes)
-    this.#budget = new BufferBudget(toBudgetBytes(init))
+    this.#budget = new BufferBudget(init.maxIncomingBytes)
     this.#pageTurns = new PageTurns(
       Math.min(init.maxPageBytes, DEFAULT_OPTIONS.maxPageBytes),
       init.maxConnectionsPerAddress
@@ -196,14 +196,6 @@ export class ConnectionLimits {
     })
     return true
   }
-}
-
-/** The default grows with the largest message and the number of streams, so that one client can use all of them at once. */
-function toBudgetBytes(init: ConnectionLimitsInit): number {
-  const { maxIncomingBytes, maxStreams, maxMessageBytes } = init
-  return maxIncomingBytes === DEFAULT_OPTIONS.maxIncomingBytes
-    ? Math.max(maxIncomingBytes, 1.5 * maxStreams * maxMessageBytes)
-    : maxIncomingBytes
 }
 
 /** Some proxies write `203.0.113.7:51234` or `[2001:db8::7]:51234`. */

@@ -7,7 +7,7 @@ export interface RateLimit {
   readonly periodMs: number
 }
 
-/** The rate limits for one protocol. Any limit that you omit is not enforced. */
+/** The rate limits for one protocol. Any limit that you omit keeps its default, if it has one. */
 export interface RateLimits {
   /** The limit for all peers combined. */
   readonly perService?: RateLimit

@@ -9,6 +9,7 @@ import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Logger } from '../logger.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { filter } from './filter.ts'
+import { lateArrivals } from './late-arrivals.ts'
 import type { LightPushConfig } from './light-push.ts'
 import { lightPush2 } from './light-push-2.ts'
 import { lightPush3 } from './light-push-3.ts'
@@ -65,6 +66,7 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
     storeQuery3(storeConfig),
     storeBeta4(storeConfig),
     storeBeta2(storeConfig),
+    lateArrivals(archive, access, rateLimits.store),
     filter({ limits: options.filter, rateLimits: rateLimits.filter, subscriptions, serves, access })
   ]
 }

@@ -66,6 +66,13 @@ export class Fleet {
     return others.some(({ peerId }) => this.#members?.has(peerId)) ? 'others-down' : 'alone'
   }
 
+  /** Whether a node is running on this node's database. False while the database fails. */
+  async has(peerId: string): Promise<boolean> {
+    const { nodes } = this.#init.archive
+    const others = nodes === undefined ? [] : await this.#read(nodes).catch(() => [])
+    return others.some((node) => node.peerId === peerId && downForMs(node) < 0)
+  }
+
   /** Tells the others that this node is down. Call it when it has no connections any more. */
   async close(): Promise<void> {
     clearInterval(this.#timer)

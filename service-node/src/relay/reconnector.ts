@@ -29,6 +29,8 @@ export class Reconnector {
   readonly #stop = new AbortController()
   #loops: Promise<void>[] = []
   #ownAddresses = 0
+  /** The addresses whose last dial has failed. */
+  readonly failing = new Set<string>()
 
   constructor(init: ReconnectorInit) {
     this.#init = init
@@ -59,6 +61,7 @@ export class Reconnector {
       try {
         const { disconnected } = await this.#init.connect(address, signal)
         selfDials = 0
+        this.failing.delete(address)
         logger.info({ address }, 'peer connected')
         await Promise.race([disconnected, stopped])
       } catch (error) {
@@ -66,9 +69,13 @@ export class Reconnector {
         const isDue = warnedAt === undefined || now() < warnedAt || now() - warnedAt >= LOG_INTERVAL
         if (reason === 'Can not dial self') {
           selfDials++ // All nodes may be given the same list, also without peer ids.
-        } else if (isDue && !signal.aborted) {
-          warnedAt = now()
-          logger.warn({ address, reason }, 'cannot connect to peer')
+          this.failing.delete(address)
+        } else {
+          this.failing.add(address)
+          if (isDue && !signal.aborted) {
+            warnedAt = now()
+            logger.warn({ address, reason }, 'cannot connect to peer')
+          }
         }
       }
       failures = performance.now() - startedAtMs > STABLE_MS ? 0 : failures + 1

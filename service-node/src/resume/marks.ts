@@ -6,8 +6,8 @@ import type { Mark } from '../archive/archive.ts'
 const PROPAGATION = 60_000_000_000n
 
 /** Serialises the progress of resume, so that an older Node.js reads it too. */
-export function encodeMark(coverage: Coverage): Uint8Array {
-  return toVersion15(serialize(coverage))
+export function encodeMark(progress: object): Uint8Array {
+  return toVersion15(serialize(progress))
 }
 
 /** Returns undefined for a mark in an unknown format. Resume then fetches more than necessary, but loses nothing. */

@@ -6,6 +6,7 @@ import type { StaticSharding } from 'waku-light/message'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { ask } from '../protocols/exchange.ts'
 import type { PeerWatch } from '../relay/peer-watch.ts'
+import { USER_AGENT } from '../relay/rejoin-delay.ts'
 import { RELAY_PROTOCOL } from '../relay/relay.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 
@@ -20,7 +21,12 @@ export interface StorePeersInit {
   readonly configuredPeerIds: Iterable<string>
   /** Resolves for a connection to a peer of the same cluster. */
   check(connection: Connection): Promise<void>
+  /** Whether a peer uses this node's database. Never rejects. */
+  sharesDatabase(peerId: string): Promise<boolean>
 }
+
+/** `own` runs this software, and `sibling` also uses this node's database. */
+export type PeerKind = 'foreign' | 'own' | 'sibling'
 
 /** Called when a peer connects or disconnects. */
 export type PeerListener = (change: {
@@ -32,7 +38,7 @@ export type PeerListener = (change: {
 export class StorePeers implements ServicePeers {
   readonly #init: StorePeersInit
   /** Peers of the same cluster with a store. */
-  readonly #stores = new Map<string, PeerId>()
+  readonly #stores = new Map<string, PeerKind>()
   /** The store peers that share a pubsub topic with this node, so that new messages arrive by relay. */
   readonly #ready = new Map<string, PeerId>()
   readonly #configured: Set<string>
@@ -44,15 +50,9 @@ export class StorePeers implements ServicePeers {
     this.#init = init
     this.#configured = new Set(init.configuredPeerIds)
     node.addEventListener('peer:identify', ({ detail }: CustomEvent<IdentifyResult>) => {
-      const { protocols, connection, peerId } = detail
+      const { protocols } = detail
       if (protocols.includes(STORE_QUERY_3_PROTOCOL) && protocols.includes(RELAY_PROTOCOL)) {
-        init.check(connection).then(
-          () => {
-            this.#stores.set(peerId.toString(), peerId)
-            this.#update(peerId)
-          },
-          () => undefined // The first check has logged why the peer was disconnected.
-        )
+        this.#add(detail).catch(() => {}) // The first check has logged why the peer was disconnected.
       }
     })
     node.services.pubsub.addEventListener(
@@ -80,11 +80,22 @@ export class StorePeers implements ServicePeers {
 
   /** Returns the peers whose store counts as complete: the configured peers, or all peers if none is configured. */
   trusted(): readonly ServicePeer[] {
-    const { hasConfiguredPeers } = this.#init
+    const isOpen = !this.#init.hasConfiguredPeers && this.#configured.size === 0
     return this.candidates().filter(
       ({ peerId }) =>
-        this.#configured.has(peerId) || (!hasConfiguredPeers && this.#configured.size === 0)
+        (isOpen || this.#configured.has(peerId)) && this.#stores.get(peerId) !== 'sibling'
     )
+  }
+
+  /** Returns the configured peers of one kind. */
+  configured(kind: PeerKind): readonly ServicePeer[] {
+    return this.candidates().filter(
+      ({ peerId }) => this.#configured.has(peerId) && this.#stores.get(peerId) === kind
+    )
+  }
+
+  get hasSibling(): boolean {
+    return [...this.#stores.values()].includes('sibling')
   }
 
   /** Marks a peer as configured: it is in the `peers` option, or was passed to `connect()`. */
@@ -117,6 +128,16 @@ export class StorePeers implements ServicePeers {
     this.#listeners.add(listener)
     return () => {
       this.#listeners.delete(listener)
+    }
+  }
+
+  async #add({ connection, peerId, agentVersion }: IdentifyResult): Promise<void> {
+    await this.#init.check(connection)
+    const isOwn = agentVersion === USER_AGENT
+    const isSibling = isOwn && (await this.#init.sharesDatabase(peerId.toString()))
+    if (connection.status === 'open') {
+      this.#stores.set(peerId.toString(), isSibling ? 'sibling' : isOwn ? 'own' : 'foreign')
+      this.#update(peerId)
     }
   }
 

@@ -12,9 +12,10 @@ export interface Run {
 }
 
 /** Runs the command until it exits. */
-export async function runCli(args: string[]): Promise<Run> {
+export async function runCli(args: string[], env: NodeJS.ProcessEnv = {}): Promise<Run> {
   const child = spawn(process.execPath, [CLI, ...args], {
     cwd: ROOT,
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe']
   })
   const output = { stdout: '', stderr: '' }

@@ -24,6 +24,8 @@ export class Resources {
       handshakeTimeoutMs: 60_000, // a busy machine answers late
       // Node has Ed25519 built in. The default, secp256k1, makes each handshake much slower.
       privateKey: options.keyFile === undefined ? await generateKeyPair('Ed25519') : undefined,
+      // Otherwise a node in memory would fetch what a test expects to arrive by relay or sync.
+      resume: options.database === undefined ? false : undefined,
       ...options
     })
     this.add(() => node.close())

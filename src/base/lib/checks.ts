@@ -26,7 +26,6 @@ export function noteString(value: unknown): string {
  * @param prefix - precedes the name of the key in the error
  * @param cures - for each common mistake, either a sentence or the option in which the same value does the same job
  * @throws an {@link InvalidArgumentError} naming the first key that is not known
- * @internal
  */
 export function assertKnownKeys(
   values: object,

@@ -139,7 +139,7 @@ async function countNewest(
 }
 
 /** Reads the ranges of several scopes in one walk, and records each page. */
-export async function read(
+async function read(
   context: StoreContext,
   wanted: readonly Wanted[],
   direction: 'forward' | 'backward',
