@@ -129,6 +129,20 @@ const TABLES = {
       pagesPerSecond: 'history pages per second'
     }
   },
+  backfill: {
+    isTurned: true,
+    columns: {
+      database: "the new node's database",
+      seconds: 'time to fetch everything (s)',
+      failed: 'failed pushes',
+      newMedian: 'a push to the new node, median (ms)',
+      newP99: 'the same, 99th percentile (ms)',
+      oldMedian: 'a push to its peer, median (ms)',
+      oldP99: 'the same, 99th percentile (ms)',
+      newMemory: "the new node's memory after a fifth and at the end (MB)",
+      oldMemory: "its peer's memory (MB)"
+    }
+  },
   outages: {
     columns: {
       peer: 'peer',
