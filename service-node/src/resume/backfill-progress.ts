@@ -4,7 +4,7 @@ import type { Archive, Mark } from '../archive/archive.ts'
 import { findKeptSince } from '../archive/retention.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { decodeMark, encodeMark } from './marks.ts'
-import { findWindowStart } from './resume-archive.ts'
+import { findWindowStart, NO_END } from './resume-archive.ts'
 
 /** What the archive has of one peer's history. */
 export interface Progress {
@@ -20,7 +20,6 @@ interface Saved {
   readonly peers: ReadonlyMap<string, Progress>
 }
 
-export const NO_END = 2n ** 63n
 const NOTHING: Progress = { listed: [], version: 0 }
 /** The store client refuses an earlier time, which is usually one in another unit. */
 const EARLIEST = 10n ** 18n

@@ -7,8 +7,9 @@ import { LATE_AGE } from '../archive/late-arrivals.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { askLateArrivals } from '../protocols/late-arrivals.ts'
-import { BackfillProgress, NO_END } from './backfill-progress.ts'
+import { BackfillProgress } from './backfill-progress.ts'
 import { type Batch, type CopyInit, copyMissing } from './copy-missing.ts'
+import { NO_END } from './resume-archive.ts'
 import type { StorePeers } from './store-peers.ts'
 
 export interface BackfillInit extends CopyInit {
@@ -22,7 +23,7 @@ export interface BackfillInit extends CopyInit {
 interface Schedule {
   askAtMs: number
   pauseMs: number
-  /** When to compare even if the peer reports no change. 0 while a comparison is owed. */
+  /** When to compare even if the peer reports no change. 0 until the pending comparison has succeeded. */
   compareAtMs: number
 }
 
@@ -119,9 +120,8 @@ export class Backfill {
         saved.version === version ? { listed: addRange(saved.listed, range), version } : saved
       )
     }
-    for (const range of wanted.from < wanted.to
-      ? subtractRanges([wanted], listed).toReversed()
-      : []) {
+    const open = wanted.from < wanted.to ? subtractRanges([wanted], listed) : []
+    for (const range of open.toReversed()) {
       // Only a message proves the end of the range, because this node's clock may be ahead.
       let to: bigint | undefined
       for await (const batch of copyMissing(this.#init, peerId, range, signal)) {
