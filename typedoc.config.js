@@ -34,14 +34,7 @@ export default {
   treatWarningsAsErrors: true,
   logLevel: 'Warn',
   // types that callers never name
-  intentionallyNotExported: [
-    'ChannelArchive',
-    'ChannelArchiveInit',
-
-    'ErrorByCode',
-    'FeedFor',
-    'Infer'
-  ],
+  intentionallyNotExported: ['ChannelArchive', 'ChannelArchiveInit', 'ErrorByCode'],
   validation: { notExported: true, invalidLink: true, rewrittenLink: true, notDocumented: true },
   requiredToBeDocumented: [
     'Class',

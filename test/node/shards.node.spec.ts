@@ -116,7 +116,7 @@ describe('nodes with different shards', () => {
         await node.dial(other).catch(() => undefined)
         await until(node, ({ networkError }) => networkError !== undefined)
         const { status, attempts, error } = await push(topicOn(5))
-        expect([status, attempts, error.code]).to.deep.equal(['failed', [], code])
+        expect([status, attempts, error?.code]).to.deep.equal(['failed', [], code])
         expect(await push(topicOn(1))).to.include({ status: agreed })
         const chosen = await push(topicOn(5), { pubsubTopic: '/waku/2/rs/66/1' })
         expect(chosen).to.include({ status: 'published' })

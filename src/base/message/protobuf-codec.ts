@@ -28,8 +28,7 @@ export interface ProtobufType<T, Input = T> {
  * const codec = protobuf<{ text: string }>(root.lookupType('Post'))
  * ```
  */
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- as protobufjs types such fields
-export function protobuf<T = Record<string, any>, Input = T>(
+export function protobuf<T = Record<string, unknown>, Input = T>(
   type: ProtobufType<unknown, never> & { readonly fieldsArray: unknown }
 ): Codec<T, Input>
 /**

@@ -73,18 +73,6 @@ export interface Deletion<T> {
   start(parts: object): void
 }
 
-/**
- * Lets TypeScript check that the data in {@link ChannelOptions.initialPage} matches the type of the
- * channel's codec.
- */
-export interface InitialPageOption<T> {
-  /** A page of messages to show while the channel loads. See {@link ChannelOptions.initialPage}. */
-  readonly initialPage?:
-    | Pick<DecodedPage<NoInfer<T>>, 'messages' | 'older' | 'newer'>
-    | null
-    | undefined
-}
-
 /** Options for {@link openChannel}. */
 export interface ChannelOptions<T, Input = T> {
   /**
@@ -193,8 +181,10 @@ export interface ChannelOptions<T, Input = T> {
    * The page is for display only. Its messages are not validated or saved, never count as unread,
    * and are not delivered to consumers or `for await` loops.
    */
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- options without a codec have to fit every codec, so only the calls check this type
-  readonly initialPage?: InitialPageOption<any>['initialPage']
+  readonly initialPage?:
+    | Pick<DecodedPage<NoInfer<T>>, 'messages' | 'older' | 'newer'>
+    | null
+    | undefined
   /** The pubsub topic (shard) to use. By default, it is derived from the content topic. */
   readonly pubsubTopic?: string | undefined
   /**

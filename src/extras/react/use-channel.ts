@@ -1,4 +1,4 @@
-import type { ChannelOptions, InitialPageOption } from '../channel/options.ts'
+import type { ChannelOptions } from '../channel/options.ts'
 import * as calls from './channel-calls.ts'
 import type { ChannelState } from './channel-source.ts'
 import { useSource } from './use-source.ts'
@@ -31,7 +31,7 @@ import { useSource } from './use-source.ts'
  */
 export function useChannel<T, Input = T>(
   contentTopic: string | undefined,
-  options: (ChannelOptions<T, Input> & InitialPageOption<T>) | undefined
+  options: ChannelOptions<T, Input> | undefined
 ): ChannelState<T, Input>
 export function useChannel<T>(
   contentTopic: string | undefined,

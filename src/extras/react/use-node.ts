@@ -1,5 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'react'
 import { isPromise } from '../../base/lib/async/when-ready.ts'
+import { toError } from '../../base/lib/to-error.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 
@@ -71,9 +72,4 @@ function toOutcome(node: MaybeNode): NodeOutcome {
   return typeof node.onStateChange === 'function'
     ? { node }
     : { error: new InvalidArgumentError('node', 'must be a light node, or a promise of one') }
-}
-
-/** Does not use `instanceof`, which is false for the errors of another realm. */
-function toError(reason: unknown): Error {
-  return 'message' in Object(reason) ? (reason as Error) : new Error(String(reason))
 }

@@ -82,7 +82,7 @@ export class Route {
   }
 
   /** Returns why the message is not published. What a node of other shards says counts only if no node states this one. */
-  toCause(peers: readonly ServicePeer[]): unknown {
+  toCause(peers: readonly ServicePeer[]): Error | undefined {
     const { ended } = this.#log
     const others = peers.filter((peer) => !this.#serves(peer))
     const findOther = (peerId: string): ServicePeer | undefined =>

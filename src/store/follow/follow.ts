@@ -17,7 +17,7 @@ import type { ProgressEvent } from '../../options.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { StoreProgress } from '../model/page.ts'
-import { type DecodedTarget, toPlace } from '../model/place.ts'
+import { type PageTarget, toPlace } from '../model/place.ts'
 import type { Completeness } from '../model/protocol-version.ts'
 import { toMessageTime } from '../session/expiry.ts'
 import { FollowChoice } from './follow-choice.ts'
@@ -56,12 +56,12 @@ export type FollowProgress =
  * cursor, a message or a time.
  */
 export type FollowStart =
-  | DecodedTarget
+  | PageTarget
   | {
       readonly start: string
       readonly beginning?: string | undefined
       readonly end?: string | undefined
-      readonly messages: readonly DecodedTarget[]
+      readonly messages: readonly PageTarget[]
       /**
        * Has the first reading compare hashes instead of downloading these messages again. That takes one more request.
        *
@@ -149,13 +149,9 @@ function findStart({ after, criteria, now }: FollowInit): Start {
     const timeStart = criteria.timeStart ?? fromMilliseconds(now())
     return { timeStart, isWanted: () => true, last: undefined }
   }
-  const page = after as Exclude<FollowStart, DecodedTarget>
+  const page = after as Exclude<FollowStart, PageTarget>
   const isPage: boolean = Array.isArray(page.messages)
-  const place = toPlace(
-    isPage ? (page.beginning ?? page.start) : (after as DecodedTarget),
-    1,
-    'after'
-  )
+  const place = toPlace(isPage ? (page.beginning ?? page.start) : (after as PageTarget), 1, 'after')
   const places = isPage ? page.messages.map((one) => toPlace(one, 0, 'after')) : []
   const known = new Set(places.map(({ messageHash }) => toHex(messageHash)))
   const end = isPage && page.end !== undefined ? toPlace(page.end, 1, 'after') : place

@@ -9,13 +9,7 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { isPosition } from './position.ts'
 
 /** A point in history to read a page from: another page's cursor, a time or a message. */
-export type PageTarget = string | TimeInput | SortKey
-
-/**
- * A point in history to read a page from: either a {@link PageTarget} or a message that was decoded
- * with a codec.
- */
-export type DecodedTarget = PageTarget | Pick<DecodedMessage, 'anchor'>
+export type PageTarget = string | TimeInput | SortKey | Pick<DecodedMessage, 'anchor'>
 
 /**
  * A place between messages. Its hash has the side as a 33rd byte, so `compareMessages` orders places and messages together. A place with
@@ -41,7 +35,7 @@ export function placeAtTime(timestamp: bigint): Place {
  * @param side - applies if the target is a message
  * @throws an {@link InvalidArgumentError} for a damaged anchor, or a value of another type
  */
-export function toPlace(target: DecodedTarget, side: number, parameter: string): Place {
+export function toPlace(target: PageTarget, side: number, parameter: string): Place {
   if (typeof target === 'bigint' || isDate(target)) {
     return placeAtTime(toNanoseconds(target, parameter))
   }

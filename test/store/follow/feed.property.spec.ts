@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { toDate, toHex } from 'waku-light/message'
 import {
-  type DecodedPageOptions,
   type FollowProgress,
+  type PageOptions,
   readAhead,
   STORE_BETA4,
   STORE_QUERY_3,
@@ -67,7 +67,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         const archive = new Archive({ maxPage })
         const all = numbersOf(fill(archive, rows))
         const store = new StoreClient(new FakePeers([archivePeer(archive)]))
-        const read = async (options: DecodedPageOptions) => {
+        const read = async (options: PageOptions) => {
           const page = await store.page(CRITERIA, { ...options, codec, size })
           expect(JSON.parse(JSON.stringify(page))).to.deep.equal(page)
           expect('error' in page).to.equal(page.undecodable > 0)

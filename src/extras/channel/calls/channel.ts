@@ -23,7 +23,6 @@ import type { Parts } from '../deletion/parts.ts'
 import {
   type ChannelOptions,
   type ChannelSettings,
-  type InitialPageOption,
   toSendOptions,
   toSettings,
   toWaitSettings
@@ -80,7 +79,7 @@ const SAVING_MS = 3_000
  */
 export function openChannel<T, Input = T>(
   contentTopic: string,
-  options: ChannelOptions<T, Input> & InitialPageOption<T>
+  options: ChannelOptions<T, Input>
 ): Promise<Channel<T, Input>>
 // Only the codec looks at what is sent, so the code inside needs one type.
 export async function openChannel<T>(

@@ -1,5 +1,5 @@
 import { ConnectionError } from '../../../errors.ts'
-import type { ChannelOptions, InitialPageOption } from '../../channel/options.ts'
+import type { ChannelOptions } from '../../channel/options.ts'
 import type { ChannelCalls, ChannelState } from '../channel-source.ts'
 import { useSource } from '../use-source.ts'
 
@@ -31,7 +31,7 @@ let calls: ChannelCalls | undefined
  */
 export function useChannel<T, Input = T>(
   contentTopic: string | undefined,
-  options: (ChannelOptions<T, Input> & InitialPageOption<T>) | undefined
+  options: ChannelOptions<T, Input> | undefined
 ): ChannelState<T, Input>
 export function useChannel<T>(
   contentTopic: string | undefined,
