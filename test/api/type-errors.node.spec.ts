@@ -19,9 +19,12 @@ const CALLS = [
   "lightPush.push({ contentTopic, data: { typo: 'a' } }, { codec })",
   "lightPush.push({ contentTopic, data: { text: 'a' } }, { codec, typo: 1 })",
   'lightPush.push({ contentTopic, payload, typo: 1 }, { retry: false })',
+  'lightPush.push({ contentTopic, payload }, { typo: 1 })',
   ...['codec, ', ''].flatMap((codec) => [
     `store.page(criteria, { ${codec}typo: 1 })`,
     `store.query(criteria, { ${codec}typo: 1 })`,
+    `store.queryPages(criteria, { ${codec}typo: 1 })`,
+    `store.lookup([], { ${codec}typo: 1 })`,
     `store.last(criteria, 1, { ${codec}typo: 1 })`,
     `store.follow(criteria, { ${codec}typo: 1 })`,
     `filter.subscribe(criteria, () => {}, { ${codec}typo: 1 })`

@@ -5,7 +5,7 @@ import { assertKnownKeys, assertMethod, assertObject } from '../../base/lib/chec
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { DecryptionError, FileExpiredError } from '../../errors.ts'
-import type { StoreClient } from '../../store/store-client.ts'
+import type { StoreReader } from '../../store/store-reader.ts'
 import { decryptSymmetric } from '../encryption/ciphers.ts'
 import { assertWebCrypto } from '../encryption/keys.ts'
 import { type Ask, Finder } from './finder.ts'
@@ -15,7 +15,7 @@ import { runTransfer, TRANSFER_OPTIONS, type Transfer, type TransferOptions } fr
 
 /** The clients that {@link downloadFile} needs. */
 export interface DownloadClients {
-  readonly store: Pick<StoreClient, 'lookup'>
+  readonly store: Pick<StoreReader, 'lookup'>
 }
 
 /** Types that browsers show without running anything. No `+`, since all XML can hold scripts. */

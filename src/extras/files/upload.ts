@@ -6,7 +6,7 @@ import { assertTopic, parseContentTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightPushClient } from '../../light-push/light-push-client.ts'
 import { assertProver, type RateLimitProver } from '../../light-push/proof.ts'
-import type { StoreClient } from '../../store/store-client.ts'
+import type { StoreReader } from '../../store/store-reader.ts'
 import { assertWebCrypto } from '../encryption/keys.ts'
 import { assertFileSize, formatReference, KEY_BYTES, MAX_TEXT_BYTES } from './reference.ts'
 import { runTransfer, TRANSFER_OPTIONS, type TransferOptions } from './transfer.ts'
@@ -15,7 +15,7 @@ import { Uploader } from './uploader.ts'
 /** The clients that {@link uploadFile} needs. */
 export interface UploadClients {
   readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
-  readonly store: Pick<StoreClient, 'has'>
+  readonly store: Pick<StoreReader, 'has'>
 }
 
 /** Options for {@link uploadFile}. */

@@ -13,7 +13,7 @@ import type { PushProgress } from '../../light-push/options.ts'
 import type { RateLimitProver } from '../../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../../light-push/result.ts'
 import { toCause } from '../../light-push/sending/attempt.ts'
-import type { StoreClient } from '../../store/store-client.ts'
+import type { StoreReader } from '../../store/store-reader.ts'
 import { encryptSymmetric } from '../encryption/ciphers.ts'
 import { type Ask, Finder } from './finder.ts'
 import { CIPHER_BYTES, encodeParts, MAX_PART_BYTES, MIN_PART_BYTES, type Part } from './parts.ts'
@@ -46,7 +46,7 @@ const QUICK_MS = 1_000
 
 export interface UploaderInit {
   readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
-  readonly store: Pick<StoreClient, 'has'>
+  readonly store: Pick<StoreReader, 'has'>
   readonly transfer: Transfer
   readonly place: Place
   readonly proof: RateLimitProver | undefined

@@ -1,11 +1,10 @@
 import type { MessageDecoder } from '../../base/decoding/message-decoder.ts'
-import { toHex } from '../../base/lib/bytes.ts'
 import { definedOnly } from '../../base/lib/checks.ts'
 import { toAnchor } from '../../base/message/anchor.ts'
 import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
-import type { RejectedEntry } from '../model/page.ts'
+import { type PlainRejectedEntry, toPlainRejected } from '../model/decoded-query-page.ts'
 import { placeAt } from '../model/place.ts'
 import {
   type HistoryPage,
@@ -58,9 +57,7 @@ export interface DecodedPage<T = unknown>
    * didn't match the criteria. Like {@link HistoryPage.rejected}, but with the hashes as hex
    * strings.
    */
-  readonly rejected: readonly (Omit<RejectedEntry, 'messageHash'> & {
-    readonly messageHash?: string | undefined
-  })[]
+  readonly rejected: readonly PlainRejectedEntry[]
 }
 
 /** One of the two directions in which a page grows. */
@@ -157,11 +154,7 @@ export async function readDecodedPage(
     end,
     completeness: (pages.find((page) => page.completeness !== 'complete') ?? first).completeness,
     mayHaveExpired: first.mayHaveExpired,
-    rejected: pages
-      .flatMap((page) => page.rejected)
-      .map((one) =>
-        definedOnly({ ...one, messageHash: one.messageHash && toHex(one.messageHash) })
-      ),
+    rejected: pages.flatMap((page) => page.rejected).map(toPlainRejected),
     ...decoder.skipped
   })
 }

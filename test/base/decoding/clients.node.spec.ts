@@ -17,7 +17,7 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { createReceiver } from 'waku-light/resume'
 import { z } from 'zod'
 import { toDecodingListener } from '../../../src/base/decoding/decoding-listener.ts'
-import { failureOf } from '../../helpers/collect.ts'
+import { collect, failureOf } from '../../helpers/collect.ts'
 import { startHistoryNode } from '../../helpers/history-node.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { dataOf, put } from '../../store/follow/feed.ts'
@@ -91,6 +91,53 @@ describe('the clients with a codec, at a service node', () => {
       expect(copy?.anchor).not.to.equal(first?.anchor)
     })
   }
+
+  it('export pages that count their own junk, and continue at a position', async () => {
+    for (const data of ['1', 'junk', '2', '3', 'junk', 'junk']) {
+      await lightPush.push({ contentTopic, data }, { codec: text() })
+    }
+    const codec = json<number>()
+    await readPage(codec, 6)
+    const skipped: number[] = []
+    const read = (position?: string) =>
+      collect(
+        store.queryPages(criteria, {
+          codec,
+          position,
+          pageLimit: 2,
+          onProgress: ({ type, detail }) =>
+            type === 'codec:undecodable' && skipped.push(detail.undecodable)
+        })
+      )
+    const pages = await read()
+    expect(
+      pages.map(({ messages, undecodable, error }) => [dataOf(messages), undecodable, error?.code])
+    ).to.deep.equal([
+      [[1], 1, 'ERR_INVALID_MESSAGE'],
+      [[2, 3], 0, undefined],
+      [[], 2, 'ERR_INVALID_MESSAGE']
+    ])
+    expect(skipped).to.deep.equal([1, 2, 3])
+    expect(JSON.parse(JSON.stringify(pages))).to.deep.equal(pages)
+    const rest = await read(pages[0]!.position)
+    expect(rest.flatMap(({ messages }) => dataOf(messages))).to.deep.equal([2, 3])
+    expect(rest.at(-1)).to.include({ completeness: 'complete' })
+  })
+
+  it('look up the hash of a decoded message, and skip junk', async () => {
+    const junk = await lightPush.push({ contentTopic, data: 'junk' }, { codec: text() })
+    const codec = json<number>()
+    await lightPush.push({ contentTopic, data: 1 }, { codec })
+    const { messages } = await readPage(codec, 2)
+    const { messageHash } = messages[0]!
+    const hashes = [messageHash, '00'.repeat(32), junk.messageHash!, messageHash.toUpperCase()]
+    expect(await store.has(hashes)).to.deep.equal([true, false, true, true])
+    expect(await collect(store.lookup(hashes, { codec }))).to.deep.equal(messages)
+    for (const wrong of [messageHash.slice(0, 32), messages[0]!.anchor, `0x${messageHash}`]) {
+      const error = await failureOf('ERR_INVALID_ARGUMENT', () => store.has([wrong]))
+      expect(error.message).to.contain('messageHash')
+    }
+  })
 
   it('name the cure for a schema in place of a codec, and for a codec in place of the options', async () => {
     const codec = z.string() as unknown as Codec<string>

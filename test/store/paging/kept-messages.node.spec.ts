@@ -2,7 +2,7 @@ import { setImmediate as nextTask } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect } from 'chai'
-import { StoreClient } from 'waku-light/store'
+import { StoreClient, type StoreCriteria, type WalkOptions } from 'waku-light/store'
 import { Archive } from '../../helpers/archive.ts'
 import { messageAt } from '../../helpers/collect.ts'
 import { FakePeers } from '../../helpers/fake-peers.ts'
@@ -29,8 +29,8 @@ describe('the messages that StoreClient.page keeps', () => {
     }
     const store = new StoreClient(new FakePeers([archivePeer(archive)]))
     const queryPages = store.queryPages.bind(store)
-    store.queryPages = async function* (...args: Parameters<typeof queryPages>) {
-      for await (const page of queryPages(...args)) {
+    store.queryPages = async function* (criteria: StoreCriteria, options?: WalkOptions) {
+      for await (const page of queryPages(criteria, options)) {
         downloaded.push(...page.messages.map(({ payload }) => new WeakRef(payload)))
         yield page
       }

@@ -1,0 +1,37 @@
+import type { MessageDecoder } from '../../base/decoding/message-decoder.ts'
+import { toHex } from '../../base/lib/bytes.ts'
+import { definedOnly } from '../../base/lib/checks.ts'
+import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
+import type { MessagePage, RejectedEntry } from './page.ts'
+
+/** A {@link RejectedEntry} on a decoded page, which has its hash as a hex string. */
+export type PlainRejectedEntry = Omit<RejectedEntry, 'messageHash'> & {
+  readonly messageHash?: string | undefined
+}
+
+/**
+ * A page that {@link StoreClient.queryPages} yields if you pass a codec. `undecodable` and `error`
+ * describe the messages that were skipped on this page.
+ */
+export type DecodedQueryPage<T = unknown, Page extends MessagePage = MessagePage> = Skipped &
+  Omit<Page, 'messages' | 'rejected'> & {
+    /** The decoded messages, oldest first. The list can be empty although more pages follow. */
+    readonly messages: readonly DecodedMessage<T>[]
+    /** The entries that the store node sent but the client rejected, each with a reason. */
+    readonly rejected: readonly PlainRejectedEntry[]
+  }
+
+/** Decodes each page as it is pulled. */
+export async function* decodePages(
+  pages: AsyncIterable<MessagePage>,
+  decoder: MessageDecoder
+): AsyncGenerator<DecodedQueryPage> {
+  for await (const page of pages) {
+    const decoded = await decoder.decodeAll(page.messages)
+    yield { ...page, ...decoded, rejected: page.rejected.map(toPlainRejected) }
+  }
+}
+
+export function toPlainRejected(entry: RejectedEntry): PlainRejectedEntry {
+  return definedOnly({ ...entry, messageHash: entry.messageHash && toHex(entry.messageHash) })
+}
