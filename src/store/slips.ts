@@ -32,7 +32,8 @@ export function checkCall(
   assertObject('criteria', criteria, EXAMPLE)
   assertObject('options', options)
   assertKnownKeys(criteria, CRITERIA, 'criteria.', addCure(known, 'options, after the criteria'))
-  assertKnownKeys(options, known, '', addCure(CRITERIA, 'criteria'))
+  const { policy, ...given } = options as { policy?: unknown } // Errors don't list the internal option.
+  assertKnownKeys(given, known, '', addCure(CRITERIA, 'criteria'))
   return normalizeCriteria(criteria)
 }
 

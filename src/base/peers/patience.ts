@@ -8,16 +8,6 @@ import type { ServicePeer } from './service-peers.ts'
 /** How long an unresponsive node may go without progress, and how often progress is checked, in milliseconds. */
 export const BRIEF_MS = 250
 
-/** The option of a look-up that holds {@link LookUpHooks}. It is a symbol, so that apps neither pass nor see it. */
-export const LOOK_UP_HOOKS: unique symbol = /* @__PURE__ */ Symbol('hooks')
-
-/** Lets the confirmation of a push choose the nodes of a look-up, and learn which of them answer. */
-export interface LookUpHooks {
-  /** Gets the nodes of the shard, with those of `exceptPeerIds`. */
-  readonly select: (peers: readonly ServicePeer[]) => readonly ServicePeer[]
-  readonly onAnswer: (peerId: string) => void
-}
-
 /** Leaves out the unresponsive nodes, unless no other one offers the service. The best of those are rechecked in the background. */
 export function worthWaitingFor(peers: readonly ServicePeer[]): readonly ServicePeer[] {
   if (!peers.some(isWorking)) {

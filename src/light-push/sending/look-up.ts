@@ -4,12 +4,7 @@ import { DERIVED } from '../../base/lib/checks.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import { isUnsupported, judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
-import {
-  giveUpWhenOverdue,
-  isWorking,
-  LOOK_UP_HOOKS,
-  worthWaitingFor
-} from '../../base/peers/patience.ts'
+import { giveUpWhenOverdue, isWorking, worthWaitingFor } from '../../base/peers/patience.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { PresenceStore } from '../options.ts'
@@ -90,8 +85,8 @@ export async function findInStore(
       if (mayGiveUp !== undefined) {
         giveUpWhenOverdue('look-up', request, { peer, mayGiveUp, signal: ended.signal })
       }
-      const own = { [LOOK_UP_HOOKS]: { select, onAnswer } }
-      return store.has(hashes, { within, exceptPeerIds, signal: request.signal, timeoutMs, ...own })
+      const policy = { select, onAnswer }
+      return store.has(hashes, { within, exceptPeerIds, signal: request.signal, timeoutMs, policy })
     }).finally(() => ended.abort(null))
     if (has.length < hashes.length) {
       throw new InvalidArgumentError('store.has', 'must return one result per hash')

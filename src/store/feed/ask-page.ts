@@ -2,7 +2,6 @@ import { isUnsupported } from '../../base/lib/verdict.ts'
 import { compareAnchors } from '../../base/message/anchor.ts'
 import type { StoreProgress } from '../model/page.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
-import { SKIPS_SPARES } from '../session/session.ts'
 import type { StoreClient } from '../store-client.ts'
 import { collectDropped } from '../walk/dropped.ts'
 import type { ListPage } from './feed-list.ts'
@@ -42,8 +41,7 @@ export async function askPage<T>(
   const mayHaveSkipped = from !== undefined && page.completeness === 'unverifiable'
   if (mayHaveSkipped && (failure === undefined || startsAfter(page, from))) {
     try {
-      const firstOnly = { ...options, [SKIPS_SPARES]: true }
-      page = await store.page(criteria, firstOnly)
+      page = await store.page(criteria, { ...options, policy: { skipsSpares: true } })
       failure = undefined
     } catch (error) {
       signal.throwIfAborted()
