@@ -1,7 +1,6 @@
 import {
   type MessagePage,
   parallel,
-  readAhead,
   type SourcesPage,
   sources,
   type WalkStrategy
@@ -33,18 +32,12 @@ export function pickStrategy(random: Random, isLegacy: boolean): StrategyChoice 
   const nodeTimeoutMs = 200 + random.int(600)
   const alone: StrategyChoice[] = [
     { name: 'pages', isMerged: false },
-    { name: `readAhead(${count})`, strategy: readAhead(count), isMerged: false },
     { name: `parallel(${count})`, strategy: parallel(count), isMerged: false }
   ]
   const merged: StrategyChoice[] = [
     {
       name: `sources(${nodeCount})`,
       strategy: sources(nodeCount, { nodeTimeoutMs }),
-      isMerged: true
-    },
-    {
-      name: `sources(${nodeCount}) of readAhead(${count})`,
-      strategy: sources(nodeCount, { nodeTimeoutMs, strategy: readAhead(count) }),
       isMerged: true
     },
     {

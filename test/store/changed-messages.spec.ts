@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { toHex } from 'waku-light/message'
-import { parallel, readAhead, StoreClient, type StoredMessage, sources } from 'waku-light/store'
+import { parallel, StoreClient, type StoredMessage, sources } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { failure } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
@@ -12,7 +12,6 @@ const NOW = 1_700_000_000_000
 const contentTopics = TOPIC_SETS.shards
 const STRATEGIES = {
   none: undefined,
-  readAhead: readAhead(2),
   parallel: parallel(3),
   sources: sources(2)
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { toHex } from 'waku-light/message'
-import { readAhead, STORE_BETA4, StoreClient, type StoreProgress, sources } from 'waku-light/store'
+import { parallel, STORE_BETA4, StoreClient, type StoreProgress, sources } from 'waku-light/store'
 import {
   decodeStoreQueryRequest,
   encodeWakuMessageKeyValue,
@@ -159,9 +159,9 @@ describe('StoreClient.queryHashes', () => {
     }
   })
 
-  it('supports readAhead() but not sources()', async () => {
+  it('supports parallel() but not sources()', async () => {
     const client = new StoreClient(new FakePeers([archivePeer(filled())]))
-    const found = await collect(client.queryHashes(CRITERIA, { strategy: readAhead(2) }))
+    const found = await collect(client.queryHashes(CRITERIA, { strategy: parallel(2) }))
     expect(hashesOf(found)).to.deep.equal(all)
     await failureOf('ERR_UNSUPPORTED', () =>
       collect(client.queryHashes(CRITERIA, { strategy: sources(1) }))

@@ -7,7 +7,6 @@ import {
   type FeedState,
   type PageOptions,
   parallel,
-  readAhead,
   StoreClient,
   type StoreProgress,
   sources,
@@ -22,7 +21,7 @@ import { TOPICS } from './unequal-scenario.ts'
 
 const codec = text()
 const OUTAGE_MS = 3_600_000
-const STRATEGIES = { none: undefined, readAhead: readAhead(1), parallel: parallel(4) }
+const STRATEGIES = { none: undefined, parallel: parallel(4) }
 const OLDEST_FIRST = Array.from({ length: 130 }, (_, index) => `message ${129 - index}`)
 
 /** The age of the history's messages, which are numbered from the newest on. */

@@ -51,7 +51,7 @@ export interface Writer {
 export interface Reader {
   readonly kind: 'scroll' | 'after' | 'around' | 'backward' | 'forward' | 'feed' | 'channel' | 'all'
   readonly contentTopics: string[]
-  readonly strategy: 'none' | 'readAhead' | 'parallel' | 'one source' | 'two sources'
+  readonly strategy: 'none' | 'parallel' | 'one source' | 'two sources'
   /** True if a feed has a filter. */
   readonly isLive: boolean
   readonly size: number
@@ -127,7 +127,7 @@ export function drawUnequalScenario(random: Random): UnequalScenario {
       contentTopics: !isChannel && random.chance(0.5) ? topics : [random.pick(topics)],
       strategy: random.chance(0.6)
         ? 'none'
-        : random.pick(['readAhead', 'parallel', 'one source', 'two sources', 'two sources']),
+        : random.pick(['none', 'parallel', 'one source', 'two sources', 'two sources']),
       isLive: random.chance(0.5),
       size: random.pick([7, 20, 50]),
       ageMs: random.integer(0, 1.2 * HISTORY_MS),

@@ -3,7 +3,7 @@ import { isWakuLightError } from 'waku-light/errors'
 import { FilterClient } from 'waku-light/filter'
 import type { WakuMessage } from 'waku-light/message'
 import type { LightNode } from 'waku-light/node'
-import { createFeed, parallel, readAhead, StoreClient, sources } from 'waku-light/store'
+import { createFeed, parallel, StoreClient, sources } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { FAULTS } from './bad-nodes.ts'
 import { CLUSTER_ID } from './node-connection.ts'
@@ -29,7 +29,6 @@ const MAX_READ_MS = 1_800_000
 
 const STRATEGIES = {
   none: undefined,
-  readAhead: readAhead(2),
   parallel: parallel(4),
   'one source': sources(1),
   'two sources': sources(2)

@@ -4,7 +4,6 @@ import { toDate, toHex } from 'waku-light/message'
 import {
   type FollowProgress,
   type PageOptions,
-  readAhead,
   STORE_BETA4,
   STORE_QUERY_3,
   StoreClient,
@@ -116,7 +115,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     skewMs: fc.constantFrom(0, 0, 0, 15_000, HOUR, -25_000, -24 * HOUR),
     /** Which of the two nodes, if any, has only beta4. */
     oldNode: fc.constantFrom(-1, -1, 0, 1),
-    strategy: fc.constantFrom('none', 'none', 'readAhead', 'sources'),
+    strategy: fc.constantFrom('none', 'none', 'none', 'sources'),
     /** The first node is gone for good after this many arrivals. */
     failoverAt: fc.nat(40),
     /** After the arrivals and this long a silence, one more message turns up among the last ones. */
@@ -181,11 +180,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         })
         const isCurrent = given.oldNode < 0
         const isMerged = isCurrent && given.strategy === 'sources'
-        const strategy = isMerged
-          ? sources(2)
-          : given.strategy === 'readAhead'
-            ? readAhead(1)
-            : undefined
+        const strategy = isMerged ? sources(2) : undefined
         let isFirstGone = false
         const peers = [0, 1].map((index) =>
           link.to(

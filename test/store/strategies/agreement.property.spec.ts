@@ -4,7 +4,6 @@ import { LightPushClient } from 'waku-light/light-push'
 import { fromHex, toHex, toPubsubTopic, toShard } from 'waku-light/message'
 import {
   parallel,
-  readAhead,
   STORE_BETA4,
   STORE_QUERY_3,
   StoreClient,
@@ -36,7 +35,6 @@ import {
 const SHARDS = [0, 1, 2, 3, 4, 5, 6, 7]
 const STRATEGIES = {
   none: undefined,
-  ahead: readAhead(1),
   parallel: parallel(3),
   sources: sources(1)
 }
@@ -63,7 +61,7 @@ const scenario = fc.record({
   /** How many requests each node answers in a second. */
   rateLimit: fc.constantFrom(Infinity, Infinity, 1, 2),
   hasOldNode: fc.constantFrom(false, false, false, true),
-  strategy: fc.constantFrom('none', 'none', 'ahead', 'parallel', 'sources')
+  strategy: fc.constantFrom('none', 'none', 'none', 'parallel', 'sources')
 })
 
 type Scenario = typeof scenario extends fc.Arbitrary<infer T> ? T : never

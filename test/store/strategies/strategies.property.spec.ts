@@ -4,13 +4,13 @@ import { toPubsubTopic } from 'waku-light/message'
 import {
   type MessagePage,
   parallel,
-  readAhead,
   type SourcesPage,
   StoreClient,
   type StoredMessage,
   sources,
   type WalkStrategy
 } from 'waku-light/store'
+import { walk as plainWalk } from '../../../src/store/walk/walk.ts'
 import { Archive, inHashOrder, STORE_PROTOCOLS, type Stored } from '../../helpers/archive.ts'
 import { hashesOf, messageAt } from '../../helpers/collect.ts'
 import { FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
@@ -55,7 +55,6 @@ const scenario = fc.record({
   isEndExclusive: fc.boolean(),
   nodeCount: fc.integer({ min: 1, max: MAX_NODES }),
   walks: fc.integer({ min: 1, max: 6 }),
-  ahead: fc.integer({ min: 0, max: 3 }),
   faults: fc.array(
     fc.array(fc.option(fc.constantFrom(...FAULTS), { nil: undefined, freq: 4 }), {
       maxLength: 12
@@ -124,12 +123,8 @@ const check = (run: (scenario: Scenario) => Promise<void>, numRuns: number): Pro
 
 describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
   const cases: Record<string, (given: Scenario) => [WalkStrategy, ...WalkStrategy[]]> = {
-    readAhead: ({ ahead }) => [readAhead(ahead)],
     parallel: ({ walks }) => [parallel(walks)],
-    'readAhead before parallel, and a plain walk in turns': ({ ahead, walks }) => [
-      readAhead(ahead, parallel(walks)),
-      readAhead(0)
-    ]
+    'parallel, and a plain walk in turns': ({ walks }) => [parallel(walks), { begin: plainWalk }]
   }
   for (const [name, walkersOf] of Object.entries(cases)) {
     it(`${name}: deliver each match once and in order, whichever node fails [long]`, () =>
@@ -148,13 +143,9 @@ describe(`strategies, nodes with gaps (seed ${seed}) [long]`, () => {
     (given: Scenario) => [WalkStrategy<SourcesPage>, ...WalkStrategy<SourcesPage>[]]
   > = {
     sources: () => [sources('all')],
-    'sources, each read ahead or in pieces': ({ ahead, walks }) => [
-      sources('all', { strategy: readAhead(ahead) }),
+    'sources, each read whole or in pieces': ({ walks }) => [
+      sources('all'),
       sources('all', { strategy: parallel(walks) })
-    ],
-    'sources, read ahead at each node or after merging': ({ ahead }) => [
-      sources('all', { strategy: readAhead(ahead) }),
-      readAhead(ahead, sources('all'))
     ]
   }
   for (const [name, walkersOf] of Object.entries(cases)) {

@@ -4,7 +4,6 @@ import { hasErrorCode } from 'waku-light/errors'
 import { toPubsubTopic } from 'waku-light/message'
 import {
   parallel,
-  readAhead,
   STORE_BETA4,
   STORE_QUERY_3,
   StoreClient,
@@ -92,7 +91,7 @@ describe(`a position, if messages reach the node late (seed ${seed}) [long]`, ()
               before: change,
               between: fc.array(change, { maxLength: 4 }),
               pageLimit: fc.integer({ min: 1, max: 8 }),
-              strategy: fc.constantFrom(undefined, undefined, readAhead(2), parallel(3), sources(2))
+              strategy: fc.constantFrom(undefined, undefined, undefined, parallel(3), sources(2))
             })
           )
         }),

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { parallel, readAhead, StoreClient, sources, type WalkStrategy } from 'waku-light/store'
+import { parallel, StoreClient, sources, type WalkStrategy } from 'waku-light/store'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, hashesOf, messageAt } from '../../helpers/collect.ts'
 import { FakePeers } from '../../helpers/fake-peers.ts'
@@ -38,7 +38,6 @@ function peersWith(maxPage = 100, isEndExclusive = false): FakePeers {
 
 const STRATEGIES: Record<string, WalkStrategy | undefined> = {
   'page by page': undefined,
-  readAhead: readAhead(2),
   parallel: parallel(4),
   sources: sources('all')
 }
