@@ -3,7 +3,6 @@
 import { execSync } from 'node:child_process'
 import { copyFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { markInternals } from './lib/mark-internals.js'
 import { buildOriginalChannel } from './lib/original-channel.js'
 import { packages, root, TSC } from './lib/package.js'
 import { buildSingleFile } from './lib/single-file.js'
@@ -21,9 +20,6 @@ execSync(`${TSC} -b ${projects}${process.argv.includes('--types') ? '' : ' --noC
   cwd: root,
   stdio: 'inherit'
 })
-for (const folder of packages) {
-  markInternals(join(root, folder))
-}
 await buildSingleFile()
 // npm packs only files inside a package's folder.
 for (const folder of packages.filter((one) => one !== '.')) {

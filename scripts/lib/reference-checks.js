@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { MAIN_NAMES } from './reference-order.js'
 import { readOverview } from './reference-pages.js'
 
-const GROUPS_OF_MEMBERS = ['Constructors', 'Properties', 'Accessors', 'Methods', 'Deprecated']
+const GROUPS_OF_MEMBERS = ['Constructors', 'Properties', 'Accessors', 'Methods']
 
 /**
  * @param {string} folder - of the reference
@@ -30,7 +30,7 @@ function readPage(folder, page) {
 }
 
 /**
- * Checks that the main names come first and deprecated names last, and that each name has a summary and a page of its own.
+ * Checks that the main names come first, and that each name has a summary and a page of its own.
  * @param {string} folder
  * @param {string} overview
  */
@@ -41,21 +41,17 @@ function checkOverview(folder, overview) {
   const main = MAIN_NAMES[overview].join(', ')
   if (first !== main) problems.push(`starts with ${first} instead of ${main}`)
   for (const group of groups) {
-    const isApart = group.title === 'Deprecated' && group === groups.at(-1)
     for (const { name, page, summary } of group.names) {
-      const [, title, suffix] = /^# (\S+)(.*)/m.exec(readPage(folder, page))
+      const [, title] = /^# (\S+)/m.exec(readPage(folder, page))
       if (title !== name) problems.push(`links ${name} to the page of ${title}`)
       if (summary === '') problems.push(`has no summary of ${name}`)
-      if (suffix.includes('deprecated') !== isApart) {
-        problems.push(`mixes deprecated and current names: ${name} is under "${group.title}"`)
-      }
     }
   }
   return problems
 }
 
 /**
- * Checks that only members and their groups have headings, and that deprecated members come last.
+ * Checks that only members and their groups have headings.
  * @param {string} markdown - the page of one name
  */
 function checkMembers(markdown) {
@@ -65,12 +61,6 @@ function checkMembers(markdown) {
     if (!isMember && !GROUPS_OF_MEMBERS.includes(heading)) {
       problems.push(`has the heading "${heading}", which is not a member`)
     }
-  }
-  // Typedoc strikes deprecated members through, in headings and in tables.
-  const [current, last = ''] = markdown.split(/^## Deprecated$/m)
-  const isMixed = /^(###|\| <a .*?<\/a>) ~~/m.test(current) || /^## /m.test(last)
-  if (isMixed && !/^# .*\(deprecated\)$/m.test(markdown)) {
-    problems.push('has deprecated members among the others')
   }
   return problems
 }

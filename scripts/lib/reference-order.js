@@ -1,4 +1,4 @@
-// The order of the names in the API reference: the main ones first, deprecated ones last.
+// The order of the names in the API reference: the main ones come first.
 
 /** The names that a reader of each overview looks for first. */
 export const MAIN_NAMES = {

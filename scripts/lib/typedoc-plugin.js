@@ -82,7 +82,7 @@ function joinThrows(project) {
 }
 
 /**
- * Puts the main names of an overview first, and deprecated names and members last, each in a group of their own.
+ * Puts the main names of an overview first, in a group of their own.
  * @param {ProjectReflection} project
  */
 function orderNames(project) {
@@ -91,27 +91,10 @@ function orderNames(project) {
     if (main === undefined || main.includes(undefined)) {
       throw new Error(`list the main exports of ${overview.name} in scripts/lib/reference-order.js`)
     }
-    overview.groups.unshift(takeGroup(overview, 'Start here', main))
+    for (const group of overview.groups) {
+      group.children = group.children.filter((child) => !main.includes(child))
+    }
+    const first = Object.assign(new ReflectionGroup('Start here', overview), { children: main })
+    overview.groups = [first, ...overview.groups].filter(({ children }) => children.length > 0)
   }
-  for (const owner of Object.values(project.reflections)) {
-    // All members of a deprecated name count as deprecated, so there is nothing to set apart.
-    if (owner.groups === undefined || owner.isDeprecated()) continue
-    const deprecated = owner.children.filter((child) => toOriginal(child).isDeprecated())
-    const last = takeGroup(owner, 'Deprecated', deprecated)
-    owner.groups = [...owner.groups, last].filter(({ children }) => children.length > 0)
-  }
-}
-
-/**
- * Takes names out of their groups, and returns a new group with them.
- * @param {ContainerReflection} owner
- * @param {string} title
- * @param {Reflection[]} children
- * @returns {ReflectionGroup}
- */
-function takeGroup(owner, title, children) {
-  for (const group of owner.groups) {
-    group.children = group.children.filter((child) => !children.includes(child))
-  }
-  return Object.assign(new ReflectionGroup(title, owner), { children })
 }

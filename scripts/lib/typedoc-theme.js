@@ -107,9 +107,8 @@ function formatTitle(context) {
   const links = project.children
     .filter(({ children }) => children.some((child) => toOriginal(child) === model))
     .map((overview) => `[${toSpecifier(overview)}](${context.urlTo(overview)})`)
-  const title = model.isDeprecated() ? `${model.name} (deprecated)` : model.name
   const kind = ReflectionKind.singularString(model.kind)
-  return `${title}\n\n${kind} in ${new Intl.ListFormat('en').format(links)} {.api-origin}`
+  return `${model.name}\n\n${kind} in ${new Intl.ListFormat('en').format(links)} {.api-origin}`
 }
 
 /**
@@ -128,17 +127,16 @@ function formatOverview(context) {
 }
 
 /**
- * Returns the first sentence of the comment. For a deprecated name, returns its `@deprecated` text, which says what to use.
+ * Returns the first sentence of the comment.
  * @param {SiteContext} context
  * @param {DeclarationReflection} reflection
  */
 function summarize(context, reflection) {
   const comment = reflection.comment ?? reflection.signatures?.find((one) => one.comment)?.comment
-  const advice = comment?.getTag('@deprecated')?.content
-  const text = context.helpers.getCommentParts(advice ?? comment?.summary ?? [])
+  const text = context.helpers.getCommentParts(comment?.summary ?? [])
   // A full stop inside backticks does not end a sentence.
   const [sentence] = /^(`[^`]*`|[^`])*?(\.(?=\s)|(?=\n\n)|$)/.exec(text)
-  return (advice ? text : sentence).replace(/\s+/g, ' ').replaceAll('|', '\\|')
+  return sentence.replace(/\s+/g, ' ').replaceAll('|', '\\|')
 }
 
 /**

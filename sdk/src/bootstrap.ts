@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'waku-light/errors'
+import { assertNetworkConfig } from 'waku-light/internal'
 import type { RateLimitProver } from 'waku-light/light-push'
-import { assertNetworkConfig } from 'waku-light/message'
 import type { Network } from 'waku-light/networks'
 import { warn } from './unsupported.ts'
 

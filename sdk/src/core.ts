@@ -1,7 +1,8 @@
 // The SDK's namespace `waku`.
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { IDecodedMessage, IProtoMessage } from '@waku/interfaces'
-import { fromMilliseconds, messageHash as hashOf, toHex } from 'waku-light/message'
+import { fromMilliseconds } from 'waku-light/internal'
+import { messageHash as hashOf, toHex } from 'waku-light/message'
 import { FILTER_PUSH_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL } from 'waku-light/wire'
 import { OWN_LIBP2P, unsupported } from './unsupported.ts'
 

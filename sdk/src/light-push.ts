@@ -8,8 +8,9 @@ import {
   type LightPushSDKResult
 } from '@waku/interfaces'
 import { hasErrorCode } from 'waku-light/errors'
+import { messageSizeBytes, NANOSECONDS_PER_MS } from 'waku-light/internal'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
-import { messageSizeBytes, NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
+import { type WakuMessage } from 'waku-light/message'
 import { decodeWakuMessage, LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
 import { copyValue } from './copy-value.ts'
 import type { Libp2pView } from './libp2p.ts'

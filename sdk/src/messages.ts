@@ -10,7 +10,8 @@ import type {
   IRoutingInfo
 } from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { messageHash, NANOSECONDS_PER_MS, toDate, toHex } from 'waku-light/message'
+import { NANOSECONDS_PER_MS } from 'waku-light/internal'
+import { messageHash, toDate, toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import { decodeWakuMessage } from 'waku-light/wire'
 import { encodeProto, toProto } from './proto.ts'

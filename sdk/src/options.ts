@@ -4,8 +4,9 @@ import {
   type CreateLibp2pOptions as SdkLibp2pOptions,
   type CreateNodeOptions as SdkOptions
 } from '@waku/interfaces'
+import type { SdkNodeOptions } from 'waku-light/internal'
+import { parsePubsubTopic } from 'waku-light/internal'
 import type { RateLimitProver } from 'waku-light/light-push'
-import { parsePubsubTopic } from 'waku-light/message'
 import { type Network, WAKU_NETWORK } from 'waku-light/networks'
 import type { LightNodeOptions } from 'waku-light/node'
 import { getShared } from './bootstrap.ts'
@@ -16,7 +17,6 @@ import { NAME_NODES, OWN_LIBP2P, warn, warnAboutOthers, warnUnsupported } from '
 type Modules =
   | 'peerDiscovery'
   | 'privateKey'
-  | 'isKeyGenerated'
   | 'transports'
   | 'streamMuxers'
   | 'connectionEncrypters'
@@ -26,7 +26,8 @@ type Modules =
  * Options for libp2p. The module options are loosely typed, because an app's modules are written
  * for libp2p v2, while the installed types may be for v3.
  */
-export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> & Partial<Record<Modules, any>> // eslint-disable-line @typescript-eslint/no-explicit-any
+export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> &
+  Partial<Record<Modules, unknown>>
 
 /** Options for {@link createLightNode}. */
 export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> &
@@ -34,7 +35,7 @@ export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> &
 
 /** The `@waku/sdk` options, converted to waku-light settings. */
 export interface Settings {
-  readonly node: LightNodeOptions & { readonly serviceNodes: readonly string[] }
+  readonly node: SdkNodeOptions & { readonly serviceNodes: readonly string[] }
   readonly sharding: Sharding
   /** Factory functions for libp2p peer discovery modules. */
   readonly peerDiscovery: readonly unknown[]

@@ -1,7 +1,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { AutoSharding, IRoutingInfo, NetworkConfig } from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { formatPubsubTopic, type Shard } from 'waku-light/message'
+import { formatPubsubTopic, type Shard } from 'waku-light/internal'
 
 /**
  * The sharding configuration, taken from the app's `networkConfig` or from the network passed to

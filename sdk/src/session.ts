@@ -1,10 +1,10 @@
 import type { Service, ServicePeers } from 'waku-light'
 import { ClosedError } from 'waku-light/errors'
 import { FilterClient } from 'waku-light/filter'
-import { createPusher, LIGHT_PUSH_2 } from 'waku-light/light-push'
+import { createPusher, createStoreReader } from 'waku-light/internal'
+import { LIGHT_PUSH_2 } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createReceiver, type Receiver } from 'waku-light/resume'
-import { createStoreReader } from 'waku-light/store'
 import type { Settings } from './options.ts'
 
 /** Pause before a node is dialed again only to have enough connections, in milliseconds. */

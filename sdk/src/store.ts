@@ -6,7 +6,9 @@ import type {
   StoreCursor
 } from '@waku/interfaces'
 import { hasErrorCode } from 'waku-light/errors'
-import { toHex, toNanoseconds } from 'waku-light/message'
+import type { ShardLookupOptions } from 'waku-light/internal'
+import { toNanoseconds } from 'waku-light/internal'
+import { toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { copyValue } from './copy-value.ts'
@@ -184,7 +186,8 @@ async function* read(store: Session['store'], query: Query): AsyncGenerator<Stor
   const peerId = query.peerId?.toString()
   const lookUp = async (wanted: Uint8Array[]): Promise<StoredMessage[]> => {
     const found: StoredMessage[] = []
-    for await (const message of store.lookup(wanted, { peerId, pubsubTopic })) {
+    const options: ShardLookupOptions = { peerId, pubsubTopic }
+    for await (const message of store.lookup(wanted, options)) {
       found.push(message)
     }
     return found.sort(inStoreOrder)

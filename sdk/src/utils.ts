@@ -6,7 +6,7 @@ import type {
   NetworkConfig,
   StaticSharding
 } from '@waku/interfaces'
-import { formatPubsubTopic as formatShard } from 'waku-light/message'
+import { formatPubsubTopic as formatShard } from 'waku-light/internal'
 import { MAX_WIRE_BYTES } from './proto.ts'
 import { isAutoSharding, type Route, type RoutingInfo, refuse, toRoutingInfo } from './routing.ts'
 import { unsupported } from './unsupported.ts'

@@ -1,4 +1,5 @@
-import { STORE_DEFAULTS, STORE_QUERY_3, StoreClient } from 'waku-light/store'
+import { STORE_DEFAULTS } from 'waku-light/internal'
+import { STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import { Access } from './access/access.ts'
 import type { FaultLog } from './admin/fault-log.ts'
 import { Metrics } from './admin/metrics.ts'

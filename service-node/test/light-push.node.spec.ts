@@ -1,6 +1,7 @@
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
-import { fromHex, messageHash, messageSizeBytes, toHex } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
+import { fromHex, messageHash, toHex } from 'waku-light/message'
 import {
   decodeLegacyPushRequest,
   decodeLegacyPushResponse,

@@ -16,11 +16,12 @@ import {
   LIGHT_PUSH_3_PROTOCOL,
   METADATA_PROTOCOL
 } from 'waku-light/wire'
-import { RELAY_PROTOCOL, type ServiceNode } from 'waku-light-service-node'
+import { type ServiceNode } from 'waku-light-service-node'
 import { findPort } from '../../scripts/lib/ports.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
+import { RELAY_PROTOCOL } from '../src/relay/relay.ts'
 import { createRelayNode } from '../src/relay/relay-node.ts'
 import { failureOf } from './helpers/failure.ts'
 import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { formatPubsubTopic, toPubsubTopic } from 'waku-light/message'
+import { formatPubsubTopic } from 'waku-light/internal'
+import { toPubsubTopic } from 'waku-light/message'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { StoreClient, type StoreProgress } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'

@@ -62,15 +62,13 @@ function linkToOverview({ overview, specifier }) {
 }
 
 /**
- * Lists the names of one subpath, and then all subpaths. Deprecated names are only in the overview, and so are most re-exports.
+ * Lists the names of one subpath, and then all subpaths. Most re-exports are only in the overview.
  * @param {string} current - the overview of that subpath
  * @returns {DefaultTheme.SidebarItem[]}
  */
 function listApi(current) {
   const toLink = ({ name, page }) => ({ text: name, link: `/api/${page}` })
-  const [main, ...others] = readOverview(`${PAGES}/api`, current).filter(
-    ({ title }) => title !== 'Deprecated'
-  )
+  const [main, ...others] = readOverview(`${PAGES}/api`, current)
   const groups = others.map(({ title, names }) => ({
     text: title,
     items: names.filter(({ page }) => page.startsWith(`${current}/`)).map(toLink),

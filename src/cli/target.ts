@@ -6,7 +6,7 @@ import {
   parseContentTopic,
   parsePubsubTopic,
   toPubsubTopic
-} from '../base/message/index.ts'
+} from '../base/message/topics.ts'
 import {
   LOGOS_DEV,
   LOGOS_TEST,

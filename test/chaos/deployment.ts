@@ -3,8 +3,8 @@
 // a link with its own bandwidth.
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Channel, openChannel, text } from 'waku-light/channel'
+import { fromMilliseconds } from 'waku-light/internal'
 import { LightPushClient } from 'waku-light/light-push'
-import { fromMilliseconds } from 'waku-light/message'
 import type { LightNode } from 'waku-light/node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { RELEASES } from '../../service-node/test/reference-node/releases.ts'

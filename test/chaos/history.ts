@@ -1,4 +1,5 @@
-import { fromMilliseconds, toPubsubTopic } from 'waku-light/message'
+import { fromMilliseconds } from 'waku-light/internal'
+import { toPubsubTopic } from 'waku-light/message'
 import { encodeWakuMessage } from 'waku-light/wire'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { push } from '../../service-node/test/helpers/push.ts'

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { fromMilliseconds, toHex } from 'waku-light/message'
+import { fromMilliseconds } from 'waku-light/internal'
+import { toHex } from 'waku-light/message'
 import type { Random } from '../fuzz/random.ts'
 import { type ChaosClient, makeMessage, recordMessage, type World } from './clients.ts'
 

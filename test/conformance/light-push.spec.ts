@@ -1,11 +1,12 @@
 import { expect } from 'chai'
+import { fromMilliseconds } from 'waku-light/internal'
 import {
   LIGHT_PUSH_2,
   LIGHT_PUSH_3,
   LightPushClient,
   type LightPushProtocol
 } from 'waku-light/light-push'
-import { fromMilliseconds, toHex } from 'waku-light/message'
+import { toHex } from 'waku-light/message'
 import { StoreClient } from 'waku-light/store'
 import { waitFor } from '../helpers/wait-for.ts'
 import { type Context, freshTopic, openContext, publish } from './context.ts'

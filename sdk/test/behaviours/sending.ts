@@ -1,4 +1,4 @@
-import { messageSizeBytes } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
 import type { IEncoder, IMessage, ISendOptions, LightPushSDKResult } from 'waku-light-sdk'
 import { waitFor } from '../../../test/helpers/wait-for.ts'
 import { type Behaviour, bytes, outcomeOf, type Rig, TOPIC } from '../rig.ts'

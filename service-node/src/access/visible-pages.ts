@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { MESSAGE_HASH_BYTES, toHex } from 'waku-light/message'
+import { MESSAGE_HASH_BYTES } from 'waku-light/internal'
+import { toHex } from 'waku-light/message'
 import { decodeWakuMessage } from 'waku-light/wire'
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey, ArchiveOrder } from '../archive/order.ts'

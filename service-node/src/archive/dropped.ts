@@ -1,4 +1,4 @@
-import { messageSizeBytes } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
 import type { StoredMessage } from 'waku-light/store'
 import { isOfApplications } from '../access/applications.ts'
 import { deleteOldest } from '../limits/delete-oldest.ts'

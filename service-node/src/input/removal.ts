@@ -1,8 +1,8 @@
 // A removal cannot be undone, so this guesses nothing.
 import { isUint8Array } from 'node:util/types'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { parseAnchor } from 'waku-light/internal'
-import { MESSAGE_HASH_BYTES, type TimeInput, toHex, toNanoseconds } from 'waku-light/message'
+import { MESSAGE_HASH_BYTES, parseAnchor, toNanoseconds } from 'waku-light/internal'
+import { type TimeInput, toHex } from 'waku-light/message'
 import { unwrap } from './text.ts'
 
 /** Selects the messages on a content topic, across all shards. */

@@ -1,9 +1,4 @@
-import { hasErrorCode, type InvalidMessageError } from 'waku-light/errors'
-
-/** Returns what was wrong with a request that could not be decoded, if the decoder has classified it. */
-export function findDefect(error: unknown): InvalidMessageError['defect'] {
-  return hasErrorCode(error, 'ERR_INVALID_MESSAGE') ? error.defect : undefined
-}
+import { findDefect } from 'waku-light/internal'
 
 /**
  * Translates a decoding error into the text that the reference node sends, such as `(kind: MissingRequiredField, field: "payload")`. The

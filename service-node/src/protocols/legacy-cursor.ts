@@ -1,4 +1,4 @@
-import { MESSAGE_HASH_BYTES } from 'waku-light/message'
+import { MESSAGE_HASH_BYTES } from 'waku-light/internal'
 import type { ArchiveKey } from '../archive/order.ts'
 
 const DIGEST_BYTES = 32

@@ -1,4 +1,4 @@
-import { messageSizeBytes } from 'waku-light/message'
+import { findDefect, messageSizeBytes } from 'waku-light/internal'
 import {
   decodeLegacyPushRequest,
   decodeWakuMessage,
@@ -11,7 +11,7 @@ import { Refusal } from '../access/refusal.ts'
 import { describeUnstored, REFUSAL_KINDS } from '../client-texts.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
-import { findDefect, formatDecodeFailure } from './decode-failure.ts'
+import { formatDecodeFailure } from './decode-failure.ts'
 import { type LightPushConfig, PUSH_OVERHEAD_BYTES, type PushRequest } from './light-push.ts'
 import type { Service } from './service.ts'
 import { TOO_LARGE } from './warnings.ts'

@@ -1,4 +1,4 @@
-import { messageSizeBytes } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
 import {
   decodeLightPushRequest,
   decodeWakuMessage,

@@ -8,7 +8,8 @@ import {
   TopicValidatorResult
 } from '@libp2p/gossipsub'
 import type { PeerId } from '@libp2p/interface'
-import { messageSizeBytes, type WakuMessage } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
+import { type WakuMessage } from 'waku-light/message'
 import { decodeWakuMessage } from 'waku-light/wire'
 
 /** The protocol id of Waku relay. */

@@ -1,6 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import { fromHex, messageHash, messageSizeBytes, toHex } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
+import { fromHex, messageHash, toHex } from 'waku-light/message'
 import {
   decodeSyncPayload,
   decodeTransfer,

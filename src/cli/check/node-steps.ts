@@ -1,5 +1,5 @@
 import { BLOCKED_PORT } from '../../base/lib/shared-texts.ts'
-import { formatPubsubTopic, type NetworkConfig } from '../../base/message/index.ts'
+import { formatPubsubTopic, type NetworkConfig } from '../../base/message/topics.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { Service } from '../../index.ts'
 import type { LightNode } from '../../node/index.ts'

@@ -16,6 +16,6 @@
  * @module files
  */
 export { type DownloadClients, downloadFile } from './download.ts'
-export { describeFile, type FileInfo, MAX_FILE_BYTES } from './reference.ts'
+export { describeFile, type FileInfo } from './reference.ts'
 export type { FileProgress, TransferOptions } from './transfer.ts'
 export { type UploadClients, type UploadOptions, uploadFile } from './upload.ts'

@@ -59,7 +59,7 @@ const MAX_CHARACTERS = 2_000
  *
  * @throws an {@link InvalidArgumentError} if the reference is malformed
  * @throws an {@link UnsupportedError} if the reference uses a newer format
- * @throws a {@link LimitExceededError} if the file's size exceeds {@link MAX_FILE_BYTES}
+ * @throws a {@link LimitExceededError} if the file's size exceeds 25 MB
  *
  * @example
  * ```ts

@@ -55,7 +55,7 @@ export interface UploadOptions extends TransferOptions {
  * abort the upload, the parts that were already sent remain on the service nodes, but no one can
  * read them.
  *
- * @param file - the file to upload, no larger than {@link MAX_FILE_BYTES}. The reference includes
+ * @param file - the file to upload, no larger than 25 MB. The reference includes
  * its media type and, for a `File`, its name, each limited to 255 bytes. A longer name is truncated
  * but keeps its extension.
  * @returns the file reference, a string of about 200 characters. It contains the key, so anyone who

@@ -7,7 +7,7 @@ import { dnsList } from './dns-list.ts'
 
 const EIGHT_SHARDS = [0, 1, 2, 3, 4, 5, 6, 7] as const
 
-/** 1 KiB below the limit of 1 MiB at the nodes, as with {@link DEFAULT_MAX_MESSAGE_BYTES}. */
+/** 1 KiB below the limit of 1 MiB at the nodes, as with `DEFAULT_MAX_MESSAGE_BYTES`. */
 const STATUS_MAX_MESSAGE_BYTES = 1023 * 1024
 
 /**

@@ -33,6 +33,8 @@ export interface WalkInit extends FailuresInit {
  * position to resume from. Strategies that you don't import stay out of your bundle.
  */
 export interface WalkStrategy<Page extends MessagePage = MessagePage> {
+  /** Tells TypeScript the type of the strategy's pages. It is never set. */
+  readonly pageType?: Page
   /**
    * Checks its arguments at once, and requests nothing until the result is iterated.
    *

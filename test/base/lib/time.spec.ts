@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { fromMilliseconds, NANOSECONDS_PER_MS, toDate, toNanoseconds } from 'waku-light/message'
+import { fromMilliseconds, NANOSECONDS_PER_MS, toNanoseconds } from 'waku-light/internal'
+import { toDate } from 'waku-light/message'
 import { distinctTimes } from '../../../src/base/lib/time.ts'
 import vectors from '../../vectors/timestamps.json' with { type: 'json' }
 

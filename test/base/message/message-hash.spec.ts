@@ -1,11 +1,6 @@
 import { expect } from 'chai'
-import {
-  fromHex,
-  MESSAGE_HASH_BYTES,
-  messageHash,
-  toHex,
-  type WakuMessage
-} from 'waku-light/message'
+import { MESSAGE_HASH_BYTES } from 'waku-light/internal'
+import { fromHex, messageHash, toHex, type WakuMessage } from 'waku-light/message'
 import vectors from '../../vectors/message-hash.json' with { type: 'json' }
 
 const message: WakuMessage = {

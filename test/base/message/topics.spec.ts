@@ -1,13 +1,8 @@
 import { expect } from 'chai'
 import { InvalidArgumentError } from 'waku-light/errors'
-import {
-  assertNetworkConfig,
-  formatPubsubTopic,
-  parseContentTopic,
-  parsePubsubTopic,
-  toPubsubTopic,
-  toShard
-} from 'waku-light/message'
+import { assertNetworkConfig, formatPubsubTopic, parsePubsubTopic } from 'waku-light/internal'
+import { toPubsubTopic, toShard } from 'waku-light/message'
+import { parseContentTopic } from '../../../src/base/message/topics.ts'
 import vectors from '../../vectors/sharding.json' with { type: 'json' }
 import { recorded } from '../wire/recorded.ts'
 

@@ -1,7 +1,8 @@
 import { LightPushClient, type LightPushClientInit, StoreClient } from 'waku-light'
 import { ConnectionError } from 'waku-light/errors'
 import type { DownloadClients, UploadClients } from 'waku-light/files'
-import { messageSizeBytes, type NetworkConfig, type WakuMessage } from 'waku-light/message'
+import { messageSizeBytes } from 'waku-light/internal'
+import { type NetworkConfig, type WakuMessage } from 'waku-light/message'
 import {
   decodeLightPushRequest,
   decodeWakuMessage,

@@ -1,13 +1,9 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
-import {
-  downloadFile,
-  type FileProgress,
-  MAX_FILE_BYTES,
-  type UploadOptions,
-  uploadFile
-} from 'waku-light/files'
-import { messageSizeBytes, toPubsubTopic } from 'waku-light/message'
+import { downloadFile, type FileProgress, type UploadOptions, uploadFile } from 'waku-light/files'
+import { messageSizeBytes } from 'waku-light/internal'
+import { toPubsubTopic } from 'waku-light/message'
+import { MAX_FILE_BYTES } from '../../../src/extras/files/reference.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { type FakeRequest, NETWORK } from '../../helpers/fake-peers.ts'
 import { isLong } from '../../helpers/property.ts'

@@ -1,5 +1,7 @@
 // A topic with numbers and junk, for the tests of decoded pages and of `follow`.
-import { fromHex, fromMilliseconds, json, toPubsubTopic } from 'waku-light/message'
+
+import { fromMilliseconds } from 'waku-light/internal'
+import { fromHex, json, toPubsubTopic } from 'waku-light/message'
 import type { FollowFilter, StoredMessage } from 'waku-light/store'
 import { decodeStoreQueryRequest, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'

@@ -1,0 +1,20 @@
+// The declarations leave out `@internal` members. These are the ones that our other packages use.
+
+import { hasErrorCode } from '../errors.ts'
+import type { SyncOptions, SyncPlatform } from '../extras/sync/options.ts'
+import type { LightNodeOptions } from '../node/light-node.ts'
+import type { LookupOptions } from '../store/options.ts'
+
+/** The options with which the SDK starts a light node. */
+export type SdkNodeOptions = LightNodeOptions & { readonly isKeyGenerated?: boolean | undefined }
+
+/** The options of a look-up whose shard is known. */
+export type ShardLookupOptions = LookupOptions & { readonly pubsubTopic?: string | undefined }
+
+/** The options of a sync that runs on the service node's clock. */
+export type NodeSyncOptions = SyncOptions & { readonly platform: Partial<SyncPlatform> }
+
+/** Returns what was wrong with bytes that could not be decoded, if the decoder has classified it. */
+export function findDefect(error: unknown): { kind: string; field?: string } | undefined {
+  return hasErrorCode(error, 'ERR_INVALID_MESSAGE') ? error.defect : undefined
+}
