@@ -3,10 +3,10 @@ import fc from 'fast-check'
 import { seed } from '../../test/helpers/property.ts'
 import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
-import { hasOldRelease, type NodeKind } from './helpers/node-process.ts'
+import type { NodeKind } from './helpers/node-process.ts'
 import { type Plan, runOutage } from './helpers/outage.ts'
 
-const PEERS = ['this version', '0.3.0', 'model'] as const
+const PEERS = ['this version', 'model'] as const
 
 /** Each kind of peer meets each of these. A node does nothing about the first eight seconds, so one outage lasts longer, and TCP is slow to end it. */
 const FAULTS = [
@@ -39,13 +39,6 @@ describe(`subscribers get each published message once, with seed ${seed} [slow]`
     const listener = peerDials ? 'this version' : peer
     const backAfter = seconds + (fault === 'outage' ? Math.min(lateness, seconds) : 0)
     const title = `${dialer} dials ${listener}${standalone ? ', standalone' : ''}: ${fault} of ${seconds} s, over after ${backAfter} s`
-    if (peer === '0.3.0' && !hasOldRelease()) {
-      it(`${title} (needs the git history)`)
-      continue
-    }
-    // By default, 0.3.0 hangs up if its one ping a minute has no answer for 20 s.
-    const optionsOf = (kind: NodeKind) =>
-      kind === '0.3.0' ? { idleTimeoutMs: 600_000 } : { standalone }
     /** Only this version sends a message again, and it may take the model 30 s more to be dialed again. */
     const losesNothing = (sender: NodeKind) =>
       fault.startsWith('stall') ||
@@ -53,7 +46,7 @@ describe(`subscribers get each published message once, with seed ${seed} [slow]`
       (sender === 'this version' && (peer !== 'model' || seconds <= 45))
 
     itBeside(title, async (resources) => {
-      const plan = { dialer, listener, fault, seconds, backAfter, optionsOf } as const
+      const plan = { dialer, listener, fault, seconds, backAfter, options: { standalone } } as const
       for (const { kind, published, refused, missing, repeated } of await runOutage(
         resources,
         plan

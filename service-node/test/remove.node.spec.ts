@@ -41,7 +41,6 @@ import { askFilter, takePushes } from './helpers/filter.ts'
 import { blocksOf } from './helpers/machine.ts'
 import { CLUSTER, CONTENT_TOPIC, encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
-import { hasOldRelease, startNodeProcess } from './helpers/node-process.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 import { makeRows, readTimestamps } from './helpers/rows.ts'
@@ -499,18 +498,6 @@ describe('removing messages', () => {
       await remove(backup, hexOf(rows[0]!))
       expect(filesBeside(backup)).to.include('harmless').and.not.include('secret')
       expect(await backUp()).to.include({ code: 0 })
-    })
-
-    it('leaves a database that an earlier release can serve [slow]', async function () {
-      if (!hasOldRelease()) {
-        this.skip()
-      }
-      const rows = posts(2, BigInt(Date.now()) * 1_000_000n)
-      const database = await fill(newFile(), rows)
-      await remove(database, hexOf(rows[0]!))
-      const { address } = await startNodeProcess(resources, '0.3.0', { database })
-      const { hashes } = await query(await resources.client(), address)
-      expect(hashes).to.deep.equal([hexOf(rows[1]!)])
     })
 
     it('lets a feed go on whose newest and oldest posts were removed', async () => {

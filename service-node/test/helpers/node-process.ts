@@ -1,38 +1,14 @@
-import { exec, fork, spawnSync } from 'node:child_process'
+import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { promisify } from 'node:util'
 import type { ServiceNodeOptions } from 'waku-light-service-node'
 import { ROOT } from './cli.ts'
 import { CLUSTER } from './messages.ts'
 import type { Resources } from './resources.ts'
 
 /** `model` is our model of logos-delivery. */
-export type NodeKind = 'this version' | '0.3.0' | 'model'
-
-const COMMIT = '7602a70'
-
-/** False in a copy without the git history, which holds 0.3.0. */
-export const hasOldRelease = () =>
-  spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).status === 0
-
-let installing: Promise<string> | undefined
-
-/** Installs 0.3.0 with the dependencies that it had, and returns its folder. */
-async function installOldRelease(): Promise<string> {
-  const folder = join(ROOT, '.cache', `release-${COMMIT}`)
-  const mark = join(folder, 'installed')
-  if (!existsSync(mark)) {
-    mkdirSync(folder, { recursive: true })
-    const unpack = `git -C ../.. archive ${COMMIT} | tar -x`
-    const install = 'npm ci --prefix . --omit=dev --ignore-scripts --prefer-offline --no-audit'
-    await promisify(exec)(`${unpack} && ${install}`, { cwd: folder })
-    writeFileSync(mark, '')
-  }
-  return folder
-}
+export type NodeKind = 'this version' | 'model'
 
 /** Starts a node in a process of its own, which a test can stall. */
 export async function startNodeProcess(
@@ -40,10 +16,6 @@ export async function startNodeProcess(
   kind: NodeKind,
   given: ServiceNodeOptions = {}
 ) {
-  if (kind === '0.3.0') {
-    installing ??= installOldRelease()
-  }
-  const root = kind === '0.3.0' ? await installing! : ROOT
   const options = { clusterId: CLUSTER, listen: ['/ip4/127.0.0.1/tcp/0/ws'], ...given }
   const child = fork(
     new URL('node-process-main.ts', import.meta.url),
@@ -51,7 +23,7 @@ export async function startNodeProcess(
     {
       execArgv: [
         '--no-warnings',
-        `--import=${pathToFileURL(join(root, 'scripts/use-sources.js')).href}`
+        `--import=${pathToFileURL(join(ROOT, 'scripts/use-sources.js')).href}`
       ]
     }
   )

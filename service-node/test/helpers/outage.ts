@@ -18,7 +18,8 @@ export interface Plan {
   readonly backAfter?: number
   /** How long the nodes relay before the fault, in seconds. */
   readonly startsAfter?: number
-  readonly optionsOf?: (kind: NodeKind) => ServiceNodeOptions
+  /** For both nodes. */
+  readonly options?: ServiceNodeOptions
 }
 
 /** The pushes go on for this long after the fault, while the nodes tidy up their connections. */
@@ -26,18 +27,15 @@ const AFTERMATH_MS = 20_000
 
 /** Lets a fault happen between two nodes, while each gets one push a second. Returns what became of the pushes at each node. */
 export async function runOutage(resources: Resources, plan: Plan) {
-  const { fault, seconds, backAfter = seconds, startsAfter = 3, optionsOf } = plan
-  const listener = await startSide(resources, plan.listener, optionsOf?.(plan.listener))
+  const { fault, seconds, backAfter = seconds, startsAfter = 3, options } = plan
+  const listener = await startSide(resources, plan.listener, options)
   const link = await startFaultyLink(Number(listener.address.split('/')[4]), {
     kind: fault === 'outage' ? 'stalls' : 'dies',
     ms: backAfter * 1000,
     outageMs: fault === 'outage' ? seconds * 1000 : 0
   })
   resources.add(link.close)
-  const dialer = await startSide(resources, plan.dialer, {
-    ...optionsOf?.(plan.dialer),
-    peers: [link.url]
-  })
+  const dialer = await startSide(resources, plan.dialer, { ...options, peers: [link.url] })
   const directions = [
     [dialer, listener],
     [listener, dialer]
