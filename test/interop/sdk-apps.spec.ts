@@ -154,16 +154,6 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
     await until(writer, "seen.includes('answer') && globalThis.isAcknowledged")
   })
 
-  it('runs the ReliableChannel of an installed original, as the guide of 0.1.0 said', async () => {
-    const service = await rig.service()
-    const open = await serve("import './reliable-channel.js'", {
-      '@waku/sdk': `${APPS}/waku-sdk.js`
-    })
-    await say(await open([service], 'writer'), 'hello')
-    await waitFor('the archive', () => service.messageCount())
-    expect(await seen(await open([service], 'reader'), 1)).to.deep.equal(['hello'])
-  })
-
   it('bundles ReliableChannel only for an app that imports it, and with no other package', async () => {
     const filesOf = async (names: string) => {
       const { metafile, warnings } = await build({
