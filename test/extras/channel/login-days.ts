@@ -254,7 +254,7 @@ class Days {
   }
 }
 
-/** What the guide of 0.3.0 told apps to do. Returns a function that ends it. */
+/** Plays an app that loops: it answers each 403 with `synced` and `retry`. Returns a function that ends it. */
 function answerEach403(chat: Channel<string>): () => void {
   let isBusy = false
   return chat.onChange(() => {

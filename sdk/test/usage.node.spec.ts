@@ -7,7 +7,7 @@ import { collectWarnings } from './warnings.ts'
 
 const { Store, Filter, LightPush } = sdk.Protocols
 
-describe('a program for 0.1.0 of waku-light-sdk', () => {
+describe('a program on waku-light-sdk', () => {
   const rig = new Rig(sdk)
   collectWarnings()
   afterEach(() => rig.close())
