@@ -14,8 +14,14 @@ import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { sqliteStorage } from 'waku-light/sqlite'
 import { StoreClient } from 'waku-light/store'
-import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import {
+  createServiceNode,
+  type ServiceNode,
+  type ServiceNodeOptions
+} from 'waku-light-service-node'
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
+import { metric } from '../../service-node/test/helpers/metric.ts'
+import { Resources } from '../../service-node/test/helpers/resources.ts'
 import { replayId } from '../../src/base/message/identity.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
@@ -56,6 +62,13 @@ async function readQuotasInPage(tab: Page, times: object): Promise<unknown> {
   return await tab.evaluate(
     `import('/counters.js').then(({ readQuotas }) => readQuotas(${JSON.stringify(times)}))`
   )
+}
+
+async function restore(url: string, dump: string): Promise<void> {
+  const client = new Client(url)
+  await client.connect()
+  await client.query(readFileSync(dump, 'utf8'))
+  await client.end()
 }
 
 describe('data that was stored', () => {
@@ -220,10 +233,7 @@ describe('data that was stored', () => {
         it('has the messages in PostgreSQL', async function () {
           const postgres = await startPostgres(findPostgres() ?? this.skip())
           try {
-            const client = new Client(postgres.url)
-            await client.connect()
-            await client.query(readFileSync(`${data}/postgres.sql`, 'utf8'))
-            await client.end()
+            await restore(postgres.url, `${data}/postgres.sql`)
             await stop()
             await start(postgres.url)
             expect(await read(HISTORY)).to.deep.equal(countTo(12))
@@ -418,3 +428,84 @@ describe('data that was stored', () => {
     })
   }
 })
+
+for (const kind of ['SQLite', 'PostgreSQL [slow]']) {
+  describe(`messages that a7bfd68 removed from ${kind}`, () => {
+    const data = 'test/releases/a7bfd68/data'
+    const { contentTopic, firstMs } = JSON.parse(readFileSync(`${data}/removals.json`, 'utf8'))
+    const KEPT = ['0', '2', '5', '6']
+    const resources = new Resources()
+    let database: string
+
+    async function start(options: ServiceNodeOptions) {
+      const serviceNode = await resources.node({
+        clusterId: 66,
+        shardCount: 8,
+        standalone: true,
+        resume: false,
+        listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+        retention: { maxAgeMs: 60_000 }, // A tombstone whose time is misread may expire.
+        now: () => BigInt(firstMs + 10_000) * 1_000_000n,
+        ...options
+      })
+      const node = await createLightNode({ serviceNodes: serviceNode.multiaddrs })
+      resources.add(() => node.close())
+      const codec = text()
+      return {
+        serviceNode,
+        /** Pushes the message with this number, exactly as write-data.js did. */
+        push: (index: number) =>
+          new LightPushClient(node).push(
+            { contentTopic, data: String(index), timestamp: new Date(firstMs + index * 1_000) },
+            { codec }
+          ),
+        async read() {
+          const criteria = { contentTopics: [contentTopic] }
+          return (await new StoreClient(node).last(criteria, 100, { codec })).map(
+            ({ data }) => data
+          )
+        }
+      }
+    }
+
+    beforeEach(async function () {
+      if (kind === 'SQLite') {
+        database = join(resources.directory(), 'removals.db')
+        cpSync(`${data}/removals.db`, database)
+      } else {
+        const postgres = await startPostgres(findPostgres() ?? this.skip())
+        resources.add(() => postgres.stop())
+        database = postgres.url
+        await restore(database, `${data}/removals.sql`)
+      }
+    })
+
+    afterEach(() => resources.release())
+
+    it('are absent, and refused when they are pushed again', async () => {
+      const { push, read } = await start({ database })
+      expect(await read()).to.deep.equal(KEPT)
+      for (const index of [1, 3, 4]) {
+        const { status, attempts } = await push(index)
+        expect([status, attempts[0]?.statusCode], `message ${index}`).to.deep.equal(['failed', 400])
+      }
+      expect(await push(7)).to.include({ status: 'published' })
+      expect(await read()).to.deep.equal([...KEPT, '7'])
+    })
+
+    it('stay absent after a sync with a node that has them', async () => {
+      const peer = await start({ sync: { jitterMs: 0 } })
+      for (let index = 0; index <= 7; index++) await peer.push(index)
+      expect(await peer.read()).to.deep.equal(countTo(8))
+      const { serviceNode, read } = await start({
+        database,
+        peers: peer.serviceNode.multiaddrs,
+        sync: { intervalMs: 20, jitterMs: 0 },
+        admin: { port: 0 }
+      })
+      const inSync = 'waku_sync_sessions_total\\{role="initiator",outcome="in-sync"\\}'
+      await waitFor('a quiet session', async () => (await metric(serviceNode, inSync)) > 0)
+      expect(await read()).to.deep.equal([...KEPT, '7'])
+    })
+  })
+}

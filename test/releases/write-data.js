@@ -1,5 +1,4 @@
-// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump. A release's names.json needs only the names that it added,
-// and its samples.md and examples only the programs that are new. If the data repeats the variants of an earlier release, delete the earlier copy.
+// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump. README.md says which of them to keep.
 //
 //   npx node test/releases/write-data.js COMMIT FOLDER     FOLDER is a built checkout of that commit
 import { execFileSync } from 'node:child_process'
@@ -100,12 +99,42 @@ site.close()
 await node.close()
 await peer.close()
 rmSync(`${data}/sqlite.db-lock`, { force: true })
-if (postgres !== undefined) {
+if (postgres !== undefined) await dumpAndStop(postgres, 'postgres.sql')
+if ('remove' in node) await writeRemovals()
+
+async function dumpAndStop(postgres, file) {
   const dump = execFileSync('pg_dump', ['--inserts', '--no-owner', postgres.url], {
     encoding: 'utf8'
   })
-  writeFileSync(`${data}/postgres.sql`, dump.replace(/^(--.*|\\.*)?\n/gm, ''))
+  writeFileSync(`${data}/${file}`, dump.replace(/^(--.*|\\.*)?\n/gm, ''))
   await postgres.stop()
+}
+
+/** Stores "0" to "6" in both kinds of database, a second apart. Removes "1" by its hash, and "3" and "4" by topic and time. */
+async function writeRemovals() {
+  const { LightPushClient, createLightNode, text } = await importAll('.', './node')
+  const postgres = await startPostgres(findPostgres())
+  const contentTopic = '/release/1/removals/plain'
+  const firstMs = Date.now() - 7_000
+  const timeOf = (index) => new Date(firstMs + index * 1_000)
+  const now = () => BigInt(firstMs + 7_000) * 1_000_000n
+  for (const database of [`${data}/removals.db`, postgres.url]) {
+    const node = await createServiceNode({ ...options, database, now })
+    const light = await createLightNode({ serviceNodes: node.multiaddrs })
+    const lightPush = new LightPushClient(light)
+    const hashes = []
+    for (let index = 0; index < 7; index++) {
+      const message = { contentTopic, data: String(index), timestamp: timeOf(index) }
+      hashes.push((await lightPush.push(message, { codec: text() })).messageHash)
+    }
+    await node.remove([hashes[1]])
+    await node.remove({ contentTopic, since: timeOf(3), until: timeOf(5) })
+    await light.close()
+    await node.close()
+  }
+  rmSync(`${data}/removals.db-lock`, { force: true })
+  await dumpAndStop(postgres, 'removals.sql')
+  writeFileSync(`${data}/removals.json`, `${JSON.stringify({ contentTopic, firstMs }, null, 2)}\n`)
 }
 
 /** Publishes "0" to "11", fetches them with resume, and keeps the position after the first five, and the anchors around the last five. */
