@@ -7,6 +7,7 @@ import { readBenchTables, readComparison } from './lib/bench-tables.js'
 import { readInlineCalls } from './lib/inline-calls.js'
 import { listGuides } from './lib/manual.ts'
 import { TSC, TSC_6 } from './lib/package.js'
+import { RELEASE_FOLDER, RELEASED_SAMPLES, readReleasedSamples } from './lib/released-samples.ts'
 import { generateSampleTypes } from './lib/sample-types.ts'
 
 /** The errors that pass on a node's answer or another error. Whether a retry helps depends on that. */
@@ -125,7 +126,7 @@ function checkPaths() {
     .map((path) => `docs/contributing/architecture.md: there is no ${path}`)
 }
 
-/** With both compilers, compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts. */
+/** With both compilers, compiles each code sample of today and of the latest release as a strict TypeScript module, with the globals of lib/doc-samples.d.ts. */
 function checkSamples() {
   const folder = '.cache/samples'
   rmSync(folder, { recursive: true, force: true })
@@ -137,11 +138,19 @@ function checkSamples() {
       readInlineCalls(document)
     )
   }
-  for (const document of [...documents, ...globSync('{site/*,bench/README}.md')]) {
-    const text = readFileSync(document, 'utf8')
+  for (const document of [
+    ...documents,
+    ...globSync('{site/*,bench/README}.md'),
+    RELEASED_SAMPLES
+  ]) {
+    const text =
+      document === RELEASED_SAMPLES ? readReleasedSamples() : readFileSync(document, 'utf8')
     for (const { 1: type, 2: code, index } of text.matchAll(/^```([jt]sx?)\n([^]*?)^```/gm)) {
-      const line = text.slice(0, index).split('\n').length
-      const prefix = document.replace(/[/\\]/g, '-')
+      const before = text.slice(0, index)
+      const line = before.split('\n').length
+      // A release's samples are all in one file, each under the name of its guide.
+      const [, guide = ''] = /\n##( \S+\.md):\d+\n$/.exec(before) ?? []
+      const prefix = `${document}${guide}`.replace(/[/\\ ]/g, '-')
       // Samples that start with `// app/NAME` are the files of one app, and import each other.
       const [, file] = /^\/\/ app\/(\w+)/.exec(code) ?? []
       const name = `${prefix}-${file ?? line}.${type.replace('j', 't')}`
@@ -157,6 +166,7 @@ function checkSamples() {
       include: [
         '*.ts',
         '*.tsx',
+        `../../${RELEASE_FOLDER}/examples`,
         '../../scripts/lib/doc-samples.d.ts',
         '../../test/api/codec-types.ts'
       ]

@@ -131,7 +131,7 @@ exports.PARTS = [
     quick: ['options', 'switch/imports', 'switch/switch']
   },
   { name: 'README and guides', paths: ['test/samples/', 'test/e2e/'], quick: ['guides'] },
-  { name: 'data of earlier releases', paths: ['test/releases/'], quick: ['data'] },
+  { name: 'earlier releases', paths: ['test/releases/'], quick: ['data'] },
   {
     name: 'packaging and test tools',
     paths: ['test/browser/', 'test/build/', 'test/chaos/', 'test/helpers/', 'test/test-runner'],

@@ -30,6 +30,8 @@ export interface Expectation {
   readonly append?: string
   /** It runs until it is stopped. Meanwhile, somebody keeps saying "later". */
   readonly isEndless?: boolean
+  /** It runs in Node.js, although its code doesn't show that it has to. */
+  readonly inNode?: boolean
 }
 
 export interface Sample extends Expectation {
@@ -41,6 +43,10 @@ interface Running {
   /** Returns the output so far. Throws if the sample has failed. */
   read(): Promise<string>
   stop(): Promise<unknown>
+}
+
+function needsNode({ code, inNode }: Sample): boolean {
+  return inNode ?? NEEDS_NODE.test(code)
 }
 
 function toProgram({ code, prepend = '', append = '' }: Sample): string {
@@ -77,12 +83,11 @@ export function itRuns(samples: readonly Sample[]): void {
 
   for (const [index, sample] of samples.entries()) {
     it(`runs ${sample.name}`, async function () {
-      const needsNode = NEEDS_NODE.test(sample.code)
-      if (!needsNode) {
+      if (!needsNode(sample)) {
         skipWithout(CHROMIUM, this)
         browser ??= await chromium.launch(chromiumOptions())
       }
-      const running = needsNode
+      const running = needsNode(sample)
         ? startProcess(folder, index, node)
         : await startPage(browser, server, index, sample, node)
       try {
@@ -114,8 +119,8 @@ async function check(running: Running, { shows, isEndless }: Sample, node: Seede
 
 /** Bundles all samples at once, so that they share one copy of the library with their globals. */
 async function servePages(folder: string, samples: readonly Sample[]): Promise<PreviewServer> {
-  const files = samples.flatMap(({ code }, index) =>
-    NEEDS_NODE.test(code) ? [] : join(folder, `${index}.ts`)
+  const files = samples.flatMap((sample, index) =>
+    needsNode(sample) ? [] : join(folder, `${index}.ts`)
   )
   await build({
     entryPoints: ['test/samples/globals.ts', ...files],
