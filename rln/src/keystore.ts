@@ -60,7 +60,7 @@ export async function openKeystore(
   return credential
 }
 
-/** Returns the keystore as text, which the caller cannot change. Windows PowerShell saves text as UTF-16. */
+/** Returns the keystore as text, which the caller cannot change. */
 async function toContent(keystore: string | object): Promise<string> {
   if (
     !(keystore instanceof Blob || keystore instanceof ArrayBuffer || ArrayBuffer.isView(keystore))
@@ -68,8 +68,20 @@ async function toContent(keystore: string | object): Promise<string> {
     return typeof keystore === 'string' ? keystore : JSON.stringify(keystore)
   }
   const bytes = new Uint8Array(await new Blob([keystore as BlobPart]).arrayBuffer())
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytesToHex(bytes.subarray(0, 2))]
-  return new TextDecoder(encoding).decode(bytes)
+  const text = decodeText(bytes)
+  if (text === undefined) {
+    throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore is not UTF-8 text; save the file as UTF-8')
+  }
+  return text
+}
+
+/** Returns undefined unless the bytes are UTF-8 text. UTF-16 without a byte order mark differs only by its NULs. */
+function decodeText(bytes: Uint8Array): string | undefined {
+  try {
+    return bytes.includes(0) ? undefined : new TextDecoder('utf-8', { fatal: true }).decode(bytes)
+  } catch {
+    return undefined
+  }
 }
 
 async function decryptAll(keystore: string | object, password: string): Promise<Credential[]> {

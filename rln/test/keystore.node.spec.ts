@@ -2,6 +2,7 @@ import { createCipheriv, scryptSync } from 'node:crypto'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import { expect } from 'chai'
+import { encodeWrongly } from '../../test/helpers/encodings.ts'
 import { openKeystore } from '../src/keystore.ts'
 import { expectCode } from './helpers/member.ts'
 import vectors from './vectors/rln-keystore.json' with { type: 'json' }
@@ -44,13 +45,17 @@ describe('RLN keystore', () => {
     await expectCode(openKeystore(saved, 'password'), 'ERR_RLN_PASSWORD')
   })
 
-  it('reads a picked file, also in UTF-16, and a password as files and keyboards give it', async () => {
-    const saved = `\uFEFF${JSON.stringify({ credentials: { a: encrypt(1) } })}`
-    const utf16 = (): Buffer => Buffer.from(saved, 'utf16le')
-    for (const keystore of [new Blob([saved]), utf16(), utf16().swap16()]) {
-      for (const password of ['\uFEFFpässword\r\n', 'pässword'.normalize('NFD')]) {
-        expect(await openKeystore(keystore, password)).to.include({ treeIndex: 1 })
-      }
+  it('reads a picked file, and a password as files and keyboards give it', async () => {
+    const keystore = new Blob([`\uFEFF${JSON.stringify({ credentials: { a: encrypt(1) } })}`])
+    for (const password of ['\uFEFFpässword\r\n', 'pässword'.normalize('NFD')]) {
+      expect(await openKeystore(keystore, password)).to.include({ treeIndex: 1 })
+    }
+  })
+
+  it('refuses a file that is not UTF-8', async () => {
+    for (const bytes of encodeWrongly(text)) {
+      const error = await expectCode(openKeystore(bytes, vectors.password), 'ERR_RLN_KEYSTORE')
+      expect(error.message).to.include('save the file as UTF-8')
     }
   })
 

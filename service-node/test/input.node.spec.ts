@@ -3,8 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { expect } from 'chai'
 import { type ServiceNodeOptions } from 'waku-light-service-node'
+import { encodeWrongly } from '../../test/helpers/encodings.ts'
 import { warningsOf } from '../../test/helpers/warnings.ts'
-import { parseCommand } from '../src/cli/cli-options.ts'
+import { parseCommand, readTls } from '../src/cli/cli-options.ts'
 import { loadKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
 import { DEFAULT_OPTIONS } from '../src/options.ts'
@@ -272,14 +273,14 @@ describe('input as people type it', () => {
     }
   })
 
-  it('reads a key file in hex, in base64 and in UTF-16, but not one that is cut off', async () => {
+  it('reads a key file in hex and in base64, but not one that is cut off', async () => {
     const file = `${resources.directory()}/node.key`
     const made = await loadKey(file)
     const [text, raw] = [readFileSync(file, 'utf8'), Buffer.from(made.raw)]
     for (const content of [
       `0x${raw.toString('hex')}\r\n`,
       `"${raw.toString('base64')}"`,
-      Buffer.from(`\ufeff${text}`, 'utf16le')
+      `\ufeff# Schlüssel\r\n${text}`
     ]) {
       writeFileSync(file, content)
       expect((await loadKey(file)).equals(made)).to.equal(true)
@@ -287,6 +288,18 @@ describe('input as people type it', () => {
     for (let length = 0; length < text.trim().length; length++) {
       writeFileSync(file, text.slice(0, length))
       expect((await failureOf(loadKey(file))).message).to.include('Restore it')
+    }
+  })
+
+  it('refuses a key file or a certificate that is not UTF-8, and leaves it as it is', async () => {
+    const file = `${resources.directory()}/node.key`
+    for (const content of encodeWrongly('1'.repeat(64))) {
+      writeFileSync(file, content)
+      const error = await failureOf(loadKey(file))
+      expect(error).to.include({ code: 'ERR_KEY_FILE' })
+      expect(error.message).to.include('Save it as UTF-8')
+      expect(() => readTls(file, file)).to.throw(`${file}: the file is not UTF-8 text`)
+      expect(readFileSync(file)).to.deep.equal(content)
     }
   })
 })

@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
 import { hasErrorCode } from '../errors.ts'
 import type { Codec } from '../extras/channel/index.ts'
@@ -24,7 +23,7 @@ interface Secret {
   /** The flag or variable, for errors. They never show the text, nor a path, which may be a key by mistake. */
   readonly source: string
   readonly text: string
-  /** The text as earlier releases read it: with its spaces, and as UTF-16 only after a byte order mark. */
+  /** The text as earlier releases read it, with its spaces. */
   readonly untrimmed: string
 }
 
@@ -169,9 +168,9 @@ async function readSecret(
   const path = line.flags[`${name}-file`]
   const variable = `WAKU_LIGHT_${name.toUpperCase().replace('-', '_')}`
   const source = path === undefined ? variable : `--${name}-file`
-  const [saved, asEarlier = saved] =
-    path === undefined ? [environment.env[variable]] : await readText(source, path, signal)
-  if (saved === undefined || asEarlier === undefined) {
+  const saved =
+    path === undefined ? environment.env[variable] : await readText(source, path, signal)
+  if (saved === undefined) {
     return undefined
   }
   const text = saved.trim()
@@ -179,15 +178,11 @@ async function readSecret(
   if (text === '') {
     throw new UsageError(`${source} is empty`)
   }
-  return { source, text, untrimmed: asEarlier.replace(/[\r\n]+$/, '') }
+  return { source, text, untrimmed: saved.replace(/[\r\n]+$/, '') }
 }
 
 /** Unlike `loadKeyFile`, this also reads a pipe, and a secret that is mounted for all users. */
-async function readText(
-  source: string,
-  path: string,
-  signal: AbortSignal
-): Promise<[text: string, asEarlier?: string]> {
+async function readText(source: string, path: string, signal: AbortSignal): Promise<string> {
   const bytes = await readStream(createReadStream(path), MAX_FILE_BYTES, signal).catch(
     ({ code }: NodeJS.ErrnoException) => {
       signal.throwIfAborted()
@@ -197,5 +192,9 @@ async function readText(
   if (bytes === undefined) {
     throw new UsageError(`${source} is too large (the limit is ${MAX_FILE_BYTES} bytes)`)
   }
-  return isUtf8(bytes) ? [decodeText(bytes), new TextDecoder().decode(bytes)] : [decodeText(bytes)]
+  const text = decodeText(bytes)
+  if (text === undefined) {
+    throw new UsageError(`${source} is not valid UTF-8; save the file as UTF-8`)
+  }
+  return text
 }

@@ -1,3 +1,5 @@
+import { UsageError } from './failures.ts'
+
 /** A line of the input. */
 export interface Line {
   /** The first line has the number 1. Empty lines count. */
@@ -9,10 +11,13 @@ export interface Line {
 const LF = 0x0a
 const CR = 0x0d
 const BOM = /* @__PURE__ */ Buffer.from('\ufeff')
+const UTF16_BOMS = ['fffe', 'feff']
 
 /**
  * Yields each line that is not empty, as soon as it has ended. Removes byte order marks, also where `tail -F` starts another file.
- * A line with more than `maxBytes` is yielded at once without its bytes, and its rest is not kept.
+ * A line with more than `maxBytes` is yielded at once without its bytes, and its rest is not kept. A line need not be text.
+ *
+ * @throws a {@link UsageError} if the input is marked as UTF-16, whose characters would be cut in half
  */
 export async function* readLines(
   input: AsyncIterable<Buffer>,
@@ -21,13 +26,16 @@ export async function* readLines(
   const kept = Buffer.alloc(maxBytes)
   let length = 0
   let number = 1
-  for await (const chunk of withLastEnd(toUtf8(input))) {
+  for await (const chunk of withLastEnd(input)) {
     for (let start = 0; start < chunk.length; ) {
       const found = chunk.indexOf(LF, start)
       const end = found === -1 ? chunk.length : found
       if (length <= maxBytes) {
         chunk.copy(kept, length, start, end)
         length += end - start
+        if (number === 1 && UTF16_BOMS.includes(kept.toString('hex', 0, 2))) {
+          throw new UsageError('standard input is UTF-16; convert it to UTF-8')
+        }
         if (length > maxBytes) {
           yield { number, bytes: undefined }
         }
@@ -53,24 +61,4 @@ function strip(line: Buffer): Buffer {
 async function* withLastEnd(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   yield* input
   yield Buffer.of(LF)
-}
-
-/** Converts UTF-16, as PowerShell writes it, if the input starts with its byte order mark. All other bytes stay as they are. */
-async function* toUtf8(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let head: Buffer | undefined = Buffer.alloc(0)
-  let decoder: TextDecoder | undefined
-  for await (let chunk of input) {
-    if (head !== undefined) {
-      head = Buffer.concat([head, chunk])
-      if (head.length < 2) {
-        continue
-      }
-      const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[head.toString('hex', 0, 2)]
-      decoder = encoding === undefined ? undefined : new TextDecoder(encoding)
-      chunk = head
-      head = undefined
-    }
-    yield decoder ? Buffer.from(decoder.decode(chunk, { stream: true })) : chunk
-  }
-  yield head ?? Buffer.from(decoder?.decode() ?? '')
 }

@@ -21,6 +21,7 @@ import type { Context } from '../../src/cli/context.ts'
 import { describeError } from '../../src/cli/failures.ts'
 import { parseCommandLine } from '../../src/cli/flags.ts'
 import { readCipher } from '../../src/cli/keys.ts'
+import { encodeWrongly } from '../helpers/encodings.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import {
@@ -91,8 +92,8 @@ describe('waku-light: keys', () => {
     expect(lines[1]!.writtenAt).to.match(/^\d{19}$/)
   })
 
-  it('talks with a passphrase that PowerShell has saved [slow]', async () => {
-    const file = save(Buffer.from('\ufeffcorrect hörse\r\n', 'utf16le'))
+  it('talks with a passphrase that has a byte order mark and CRLF [slow]', async () => {
+    const file = save('\ufeffcorrect hörse\r\n')
     await talk({ key: await deriveKey('correct hörse', TOPIC) }, ['--passphrase-file', file])
   })
 
@@ -111,9 +112,7 @@ describe('waku-light: keys', () => {
     for (const write of [
       (key: string) => `# the support bot\r\n${key}\r\n  # keep it safe`,
       (key: string) => `# ${'x'.repeat(44)}\n${key}`, // with its comment, as long as a public key
-      (key: string) => Buffer.from(`# Schlüssel\n${key}\n`, 'latin1'),
-      (key: string) => Buffer.from(`${key}\r\n`, 'utf16le'),
-      (key: string) => Buffer.from(`\ufeff# bot\r\n${key}`, 'utf16le').swap16(),
+      (key: string) => `\ufeff# Schlüssel\r\n${key}\r\n`,
       (key: string) => `#${key}\n`
     ]) {
       const loaded = await loadKeyFile(save(write(formatKey(privateKey)), 0o600))
@@ -125,28 +124,30 @@ describe('waku-light: keys', () => {
     )
   })
 
-  for (const [name, content, untrimmed] of [
-    ['spaces around it', ' blue kettle \r\n', ' blue kettle '],
-    [
-      'UTF-16 without a mark',
-      Buffer.from('blue kettle', 'utf16le'),
-      [...'blue kettle', ''].join('\0')
-    ]
-  ] as const) {
-    it(`sends with the plain passphrase, and also reads what earlier releases sent with ${name} [slow]`, async () => {
-      const codec = await openCodec('pub', '--passphrase-file', save(content))
-      const sent = await codec.encode(PAYLOAD, WRITING)
-      await decrypt(sent as never, { key: await deriveKey('blue kettle', TOPIC) })
-      await warningsOf(async () => {
-        const old = await encrypt(PAYLOAD, { key: await deriveKey(untrimmed, TOPIC) })
-        for (const message of [sent, old, sent]) {
-          expect((await codec.decode({ ...message, ...WRITING } as never)).data).to.deep.equal(
-            PAYLOAD
-          )
-        }
-      })
+  it('sends with the plain passphrase, and also reads what earlier releases sent with spaces around it [slow]', async () => {
+    const codec = await openCodec('pub', '--passphrase-file', save(' blue kettle \r\n'))
+    const sent = await codec.encode(PAYLOAD, WRITING)
+    await decrypt(sent as never, { key: await deriveKey('blue kettle', TOPIC) })
+    await warningsOf(async () => {
+      const old = await encrypt(PAYLOAD, { key: await deriveKey(' blue kettle ', TOPIC) })
+      for (const message of [sent, old, sent]) {
+        expect((await codec.decode({ ...message, ...WRITING } as never)).data).to.deep.equal(
+          PAYLOAD
+        )
+      }
     })
-  }
+  })
+
+  it('refuses a key or a passphrase in a file that is not UTF-8', async () => {
+    for (const flag of ['--key-file', '--passphrase-file']) {
+      for (const content of encodeWrongly(formatKey(createKey()))) {
+        const args = ['pub', TOPIC, 'hi', '-n', 'ws://127.0.0.1:2', flag, save(content)]
+        const { code, stderr } = await command(args)
+        expect(stderr).to.include(`${flag} is not valid UTF-8; save the file as UTF-8`)
+        expect(code).to.equal(2)
+      }
+    }
+  })
 
   it('talks to one person, with keys from the environment', async () => {
     const [app, shell] = [createKeyPair(), createKeyPair()]

@@ -236,9 +236,15 @@ export function readTls(
   if (certFile === undefined || keyFile === undefined) {
     throw new UsageError('--tls-cert and --tls-key must be used together')
   }
+  return { cert: readPem(certFile), key: readPem(keyFile) }
+}
+
+function readPem(file: string): string {
   try {
-    return { cert: decodeText(readFileSync(certFile)), key: decodeText(readFileSync(keyFile)) }
+    return decodeText(readFileSync(file))
   } catch (error) {
-    throw new UsageError(`cannot read the certificate or its key: ${errorMessage(error)}`)
+    throw new UsageError(
+      `cannot read the certificate or its key from the PEM file ${file}: ${errorMessage(error)}`
+    )
   }
 }

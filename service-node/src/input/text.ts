@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from 'waku-light/errors'
 
 export const IS_EMPTY =
@@ -41,14 +42,12 @@ export function toList(parameter: string, values: string | readonly string[]): s
   })
 }
 
-/** Decodes a file in UTF-8 or, as Windows PowerShell writes it, in UTF-16. */
+/** @throws unless the file is UTF-8 text. A NUL is refused, because UTF-16 could otherwise pass for another text. */
 export function decodeText(bytes: Uint8Array): string {
-  const [first, second] = bytes
-  const isLittleEndian = first === 0xff || second === 0
-  const isBigEndian = first === 0xfe || first === 0
-  return new TextDecoder(isLittleEndian ? 'utf-16le' : isBigEndian ? 'utf-16be' : 'utf-8').decode(
-    bytes
-  )
+  if (!isUtf8(bytes) || bytes.includes(0)) {
+    throw new Error('the file is not UTF-8 text. Save it as UTF-8')
+  }
+  return new TextDecoder().decode(bytes)
 }
 
 /** Hides passwords in a text that quotes what somebody has typed. */

@@ -26,8 +26,8 @@ import { createPrivateFile, readPrivateFile } from './private-file.ts'
  * @param file - a path or a `file:` URL. The folder must already exist, on a file system that
  * supports hard links.
  * @throws an {@link InvalidArgumentError} if `file` is not a valid path or file URL
- * @throws a {@link StorageError} if the file doesn't contain a private key, is accessible to other
- * users, or cannot be read or written
+ * @throws a {@link StorageError} if the file isn't UTF-8, doesn't contain a private key, is
+ * accessible to other users, or cannot be read or written
  * @throws a {@link StorageFullError} if there is not enough disk space for the file
  *
  * @example
@@ -70,8 +70,15 @@ async function readOrCreate(path: string, createKey: () => Uint8Array): Promise<
   if (content === undefined) {
     throw new StorageError('failed', `${path} is a symbolic link to a file that does not exist`)
   }
+  const text = decodeText(content)
+  if (text === undefined) {
+    throw new StorageError(
+      'failed',
+      `${path} does not contain a valid private key, because it is not UTF-8 text; save it as UTF-8, or restore it from a backup`
+    )
+  }
   try {
-    return toKeyPair(parseKeyText(decodeText(content)))
+    return toKeyPair(parseKeyText(text))
   } catch (cause) {
     throw new StorageError(
       'failed',

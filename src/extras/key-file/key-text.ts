@@ -1,13 +1,12 @@
 import { parseKey } from '../encryption/keys.ts'
 
-/** Reads UTF-8, or UTF-16 as Windows PowerShell writes it. */
-export function decodeText(bytes: Uint8Array): string {
-  const [first, second] = bytes
-  if ((first === 0xff && second === 0xfe) || second === 0) {
-    return new TextDecoder('utf-16le').decode(bytes)
+/** Returns undefined unless the bytes are UTF-8 text. A NUL is refused, because UTF-16 could otherwise pass for another text. */
+export function decodeText(bytes: Uint8Array): string | undefined {
+  try {
+    return bytes.includes(0) ? undefined : new TextDecoder('utf-8', { fatal: true }).decode(bytes)
+  } catch {
+    return undefined
   }
-  const isBigEndian = (first === 0xfe && second === 0xff) || first === 0
-  return new TextDecoder(isBigEndian ? 'utf-16be' : 'utf-8').decode(bytes)
 }
 
 /**

@@ -18,6 +18,7 @@ import { expect } from 'chai'
 import { createKeyPair, formatKey } from 'waku-light/encryption'
 import { loadKeyFile, saveKeyFile } from 'waku-light/key-file'
 import { toHex } from 'waku-light/message'
+import { encodeWrongly } from '../../helpers/encodings.ts'
 import { SYMBOLIC_LINKS, skipWithout } from '../../helpers/needs.ts'
 
 const itOnPosix = process.platform === 'win32' ? it.skip : it
@@ -63,20 +64,25 @@ describe('a key file', () => {
   })
 
   it('is read as people save it', async () => {
-    const utf16 = Buffer.from(`\ufeff${text}\r\n`, 'utf16le')
     for (const content of [
       text,
       `\ufeff${text}\r\n\r\n`,
       `  "${text}"\n`,
       `#${text}\n`,
       `# the key of the bot\r\n'${text}'\r\n`,
-      `0x${toHex(keys.privateKey).toUpperCase()}\n`,
-      utf16,
-      utf16.subarray(2),
-      Buffer.from(utf16).swap16()
+      `0x${toHex(keys.privateKey).toUpperCase()}\n`
     ]) {
       write(content)
       expect(await loadKeyFile(file), String(content)).to.deep.equal(keys)
+    }
+  })
+
+  it('stays as it is if it is not UTF-8', async () => {
+    for (const content of encodeWrongly(text)) {
+      write(content)
+      await expectFailure(loadKeyFile(file), 'ERR_STORAGE', 'save it as UTF-8')
+      await expectFailure(saveKeyFile(file, keys.privateKey), 'ERR_STORAGE', 'save it as UTF-8')
+      expect(readFileSync(file)).to.deep.equal(content)
     }
   })
 
