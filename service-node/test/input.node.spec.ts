@@ -37,6 +37,11 @@ describe('input as people type it', () => {
     'a URL without its scheme': [{ database: DATABASE.slice(11) }, 'postgres://user'],
     'a slash in the password': [{ database: DATABASE.replace('hun', '1/hun') }, '%2F'],
     'an empty key file name': [{ keyFile: ' ' }, 'keyFile is empty'],
+    'a path with a direction mark': [
+      { keyFile: '\u2066/no/node.key\u2069' },
+      'invisible character'
+    ],
+    'an application with a direction mark': [{ applications: ['app\u2069'] }, 'invalid name'],
     'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'To keep everything'],
     'a timeout that would fire at once': [{ requestTimeoutMs: 2 ** 31 }, '24 days'],
     'a subnet without its length': [
@@ -280,6 +285,7 @@ describe('input as people type it', () => {
     for (const content of [
       `0x${raw.toString('hex')}\r\n`,
       `"${raw.toString('base64')}"`,
+      `${text.slice(0, 20)}\u2069${text.slice(20)}`,
       `\ufeff# Schlüssel\r\n${text}`
     ]) {
       writeFileSync(file, content)

@@ -1,8 +1,8 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { parseAddress } from 'waku-light/internal'
+import { parseAddress, unwrap } from 'waku-light/internal'
 import { errorMessage } from '../errors.ts'
-import { hideSecrets, IS_EMPTY, toList, unwrap } from './text.ts'
+import { hideSecrets, IS_EMPTY, toList } from './text.ts'
 
 /** The peer ids of secp256k1, Ed25519 and RSA keys, and those in the form of a CID. */
 const PEER_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44}|[bk]\w{50,})$/

@@ -6,8 +6,9 @@ import {
   privateKeyToProtobuf
 } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
+import { unwrap } from 'waku-light/internal'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
-import { decodeText, unwrap } from './text.ts'
+import { decodeText } from './text.ts'
 
 /** Generates a secp256k1 key, the type that Waku's node records (ENR) need. */
 export function generateKey(): Promise<PrivateKey> {
@@ -50,7 +51,7 @@ export async function loadKey(file: string): Promise<PrivateKey> {
 
 /** Accepts hex or base64 of libp2p's protobuf encoding, or of the 32 bytes that logos-delivery takes as its `--nodekey`. */
 function parseKey(content: string): PrivateKey {
-  const text = unwrap(content.replace(/^[ \t]*#.*$/gm, '')).replace(/\s/g, '')
+  const text = unwrap(content.replace(/^[ \t]*#.*$/gm, '').replace(/[\s\p{Cf}]/gu, ''))
   const hex = /^(?:0x)?([0-9a-f]+)$/i.exec(text)?.[1]
   const bytes = hex === undefined ? Buffer.from(text, 'base64') : Buffer.from(hex, 'hex')
   // A protobuf that was cut off after 32 bytes would give the node another identity.

@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { IS_EMPTY, unwrap, warnOnce } from './text.ts'
+import { unwrap } from 'waku-light/internal'
+import { IS_EMPTY, warnOnce } from './text.ts'
 
 const URL_FORM = 'postgres://user:…@host:5432/name'
 
@@ -51,7 +52,7 @@ export function isPostgresUrl(database: string): boolean {
 /**
  * Returns a path without quotes or a line end, and with the home directory for `~`. If a file has the odd name, it stays in use.
  *
- * @throws an {@link InvalidArgumentError} if it is empty, a variable's name, or the content of a file
+ * @throws an {@link InvalidArgumentError} if it is empty, a variable's name or the content of a file, or has an invisible character
  */
 export function toPath(parameter: string, given: string): string {
   if (typeof given !== 'string') {
@@ -74,6 +75,10 @@ export function toPath(parameter: string, given: string): string {
       parameter,
       'looks like an unexpanded environment variable or a private key. If you meant a file, prefix the path with ./'
     )
+  }
+  // A new file under such a name would give the node another key, or an empty database.
+  if (/\p{Cf}/u.test(path) && !existsSync(given)) {
+    throw new InvalidArgumentError(parameter, 'contains an invisible character. Retype the path')
   }
   if (path !== given && existsSync(given)) {
     warnOnce(

@@ -1,9 +1,8 @@
 // A removal cannot be undone, so this guesses nothing.
 import { isUint8Array } from 'node:util/types'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { MESSAGE_HASH_BYTES, parseAnchor, toNanoseconds } from 'waku-light/internal'
+import { MESSAGE_HASH_BYTES, parseAnchor, toNanoseconds, unwrap } from 'waku-light/internal'
 import { type TimeInput, toHex } from 'waku-light/message'
-import { unwrap } from './text.ts'
 
 /** Selects the messages on a content topic, across all shards. */
 export interface TopicRange {

@@ -65,7 +65,7 @@ function toItems(parameter: string, given: readonly string[] | undefined): strin
 }
 
 function toApplication(text: string): string {
-  const name = /^\/?([^/*]+)\/?$/.exec(text)?.[1]
+  const name = /^\/?([^/*\p{Cf}]+)\/?$/u.exec(text)?.[1]
   if (name === undefined) {
     throw new InvalidArgumentError(
       'applications',

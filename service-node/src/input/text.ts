@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { unwrap } from 'waku-light/internal'
 
 export const IS_EMPTY =
   'is empty. If the value comes from a variable, check that it is set; otherwise omit the option'
@@ -13,12 +14,6 @@ export function warnOnce(text: string): void {
     // eslint-disable-next-line no-console -- the default logger is silent, and the operator has to see this
     console.warn(`waku-light-service-node: ${hideSecrets(text)}`)
   }
-}
-
-/** Removes what copying or an environment file adds to a value: invisible characters, and white space or quotes around it. */
-export function unwrap(text: string): string {
-  const visible = text.replace(/\p{Cf}/gu, '').trim()
-  return /^["'`‘“„«].*["'`’”“»]$/s.test(visible) ? visible.slice(1, -1).trim() : visible
 }
 
 /** A lone `#`, and the rest of its line. systemd and Docker leave such a comment in the value of an environment file. */
