@@ -1,3 +1,4 @@
+import { unwrap } from '../base/lib/input.ts'
 import { parseCalendarTime } from './calendar-time.ts'
 import { UsageError } from './failures.ts'
 
@@ -11,10 +12,8 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   w: 604_800_000
 }
 const DURATION_PART = /(\d{1,15}(?:\.\d{1,9})?)(ms|[smhdw])/g
-/** Seconds, milliseconds, microseconds or nanoseconds. `date` may add an `@` or a fraction, and git an offset that changes nothing. */
-const UNIX_TIME = /^@?(\d{10}(?:\d{3}){0,3})(?:[.,](\d+))?(?: [+-]\d{4})?$/
-/** No time is this long, and some patterns are slow on a long text. */
-const MAX_LENGTH = 200
+/** Seconds, milliseconds, microseconds or nanoseconds. */
+const UNIX_TIME = /^\d{10}(?:\d{3}){0,3}$/
 const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 /** Parses a duration such as `90s` or `1h30m` to milliseconds. Returns undefined for anything else. */
@@ -35,38 +34,26 @@ export function parseDuration(text: string): number | undefined {
  * @throws a {@link UsageError} that names the flag
  */
 export function parseTime(flag: string, given: string, nowMs: number): bigint {
-  const text = cleanUp(given)
-  const agoMs = text === 'now' ? 0 : parseDuration(text.replace(/^-/, ''))
+  const text = unwrap(given).replace(/\s+/g, ' ')
+  const agoMs = text === 'now' ? 0 : parseDuration(text)
   if (agoMs !== undefined) {
     return clamp(BigInt(nowMs - agoMs) * NS_PER_MS)
   }
-  const [, digits, fraction = ''] = UNIX_TIME.exec(text) ?? []
-  if (digits !== undefined) {
-    return clamp(BigInt((digits + fraction).padEnd(19, '0').slice(0, 19)))
+  if (UNIX_TIME.test(text)) {
+    return clamp(BigInt(text.padEnd(19, '0')))
   }
   const parsed = parseCalendarTime(text)
   if (parsed === undefined) {
     throw new UsageError(
-      `${flag} must be a duration such as 2h, or a time that starts with the year, such as 2026-05-01 or 2026-05-01T12:00Z, not "${given}"`
+      `${flag} must be a duration such as 2h, or a time such as 2026-05-01, '2026-05-01 14:30' or 2026-05-01T12:00Z, not "${given}"`
     )
   }
   if ('unknownZone' in parsed) {
     throw new UsageError(
-      `cannot determine the UTC offset of ${parsed.unknownZone.toUpperCase()} for the date in ${flag}; omit the time zone to use local time, or use an offset such as +02:00`
+      `cannot determine the UTC offset of ${parsed.unknownZone} for the date in ${flag}; omit the time zone to use local time, or use an offset such as +02:00`
     )
   }
   return clamp(parsed.time)
-}
-
-/** Undoes what editors do to a time, and removes what files, shells and logs put around it. */
-function cleanUp(text: string): string {
-  return (text.length > MAX_LENGTH ? '' : text)
-    .normalize('NFKC') // wide digits and special spaces
-    .replace(/\p{Cf}/gu, '') // byte order marks and other invisible characters
-    .replace(/\p{Dash}/gu, '-')
-    .replace(/\s+/g, ' ')
-    .replace(/^[\p{Quotation_Mark}` ]+|[\p{Quotation_Mark}` ,;:.]+$/gu, '')
-    .replace(/^[[(] ?(.*?) ?[\])]$/, '$1')
 }
 
 function clamp(time: bigint): bigint {

@@ -27,83 +27,32 @@ describe('the times of the command', () => {
     '2026-04-30T22:00Z': [
       '2026-05-01',
       '2026-5-1',
+      '2026/5/1',
       '2026/05/01',
-      '2026.05.01',
-      '2026. 5. 1.',
-      '2026_05_01',
-      '2026 05 01',
       '20260501',
-      '2026-May-01',
-      '2026年5月1日',
-      '2026–05–01',
-      '２０２６－０５－０１',
       '2026-05-01 12:00 AM',
       '2026-04-30T24:00'
     ],
     '2026-05-01T00:00Z': ['2026-05-01Z', '2026-05-01 UTC', '2026-05-01 +00:00'],
-    '2026-05-01T07:05Z': [
-      '2026-5-1 9:05',
-      '2026-05-01 9:5',
-      '2026-05-01 9.05',
-      '2026-05-01 9:05am'
-    ],
-    '2026-05-01T10:00Z': ['2026-05-01 12 p.m.', '2026-05-01 12'],
+    '2026-05-01T07:05Z': ['2026-5-1 9:05', '2026-05-01 9:05am'],
+    '2026-05-01T10:00Z': ['2026-05-01 12:00 pm'],
     '2026-05-01T12:00Z': [
-      '2026-05-01  14:00',
-      '2026-05-01\t14:00',
-      '2026-05-01, 14:00',
-      '2026-05-01 2pm',
-      '2026-05-01, 2:00:00\u202fp.m.', // toLocaleString('en-CA')
+      '2026-05-01 14:00',
+      '2026-05-01 2:00 pm',
       '2026/05/01 14:00:00', // nginx, Go
-      '2026/05/01 - 14:00:00',
       '2026-05-01 14:00:00 CEST', // PostgreSQL
-      'Fri 2026-05-01 12:00:00 UTC', // systemd
       '2026-05-01 14:00:00 +0200', // git
-      '2026-05-01 14:00:00 +0200 CEST m=+0.001', // Go
-      '2026-05-01 15:00:00 +0300 +03', // Go
-      '2026-05-01 07:00:00 -0500 (CDT)',
-      '2026-05-01T07-05:00', // date -Ihours
-      '2026-05-01T07:00\u221205:00',
-      '2026-05-01T14:00+02:00[Europe/Berlin]', // Java, Temporal
-      '2026-05-01 14:00 UTC+2',
-      '2026-05-01 17:30 GMT+5:30',
+      '2026-05-01T07:00:00-05:00', // date -Iseconds
       '2026-05-01t12:00z',
+      '2026-05-01 12:00 UTC',
       '2026-05-01 12:00 gmt',
-      '20260501T120000Z',
-      '20260501-140000',
-      '20260501_1400',
-      '20260501-1200 UTC',
-      '20260501-0700 -0500',
-      '20260501140000',
-      '2026-05-01_14-00-00',
-      '2026-05-01-14-00-00',
-      '2026-05-01T07-00-00-0500',
-      '2026-05-01T11:59:60Z',
-      '2026-05-01_09-00-0300',
-      '2026-05-01 at 14.00.00', // screenshots
-      '2026:05:01 14:00:00', // photos
-      '2026-05-01 14h00',
-      '2026-05-01,14:00:00',
-      '2026-05-01:14:00:00',
-      '2026-05-01 14:00 (CEST)',
-      '2026-05-01 14:00 (UTC+2)',
-      '2026-05-01 14:00 Europe/Berlin',
-      '2026-05-01T14:00[Europe/Berlin]',
-      '2026-05-01 14:00 +2',
-      '2026-05-01 12:00 (UTC)',
-      '2026-05-01 12:00 Etc/UTC',
-      '@1777636800'
+      '2026-05-01_14-00-00'
     ],
     '2026-05-01T12:00:00.123Z': [
       '2026-05-01 14:00:00,123', // Python
-      '2026-05-01 14:00:00:123',
-      '2026-05-01T12_00_00_123Z', // the log files of npm
-      '2026-05-01T12:00:00.123000000999Z',
-      '1777636800.123', // date +%s.%N
-      '20260501140000123',
-      '1777636800123.0'
+      '[2026-05-01 14:00:00,123]',
+      '2026-05-01T12:00:00.123000000Z'
     ],
-    '2026-05-31T22:00Z': ['2026 June 1'],
     // Clocks show 02:30 twice in this night.
     '2026-10-25T00:30Z': ['2026-10-25 02:30', '2026-10-25 02:30 CEST'],
     '2026-10-25T01:30Z': ['2026-10-25 02:30 CET']
@@ -120,7 +69,6 @@ describe('the times of the command', () => {
     const times = {
       now,
       '2h': now - 7_200n * SECOND,
-      '-2h': now - 7_200n * SECOND,
       '1h30m': now - 5_400n * SECOND,
       '1.5s': now - 1_500_000_000n,
       '9999w': 0n,
@@ -130,7 +78,6 @@ describe('the times of the command', () => {
       '0050-05-01': 0n,
       [NOW_MS / 1_000]: now,
       [NOW_MS]: now,
-      '1777636800 +0200': now, // git --date=raw
       [String(now + 1n)]: now + 1n
     }
     for (const [text, time] of Object.entries(times)) expect(read(text), text).to.equal(time)
@@ -148,22 +95,8 @@ describe('the times of the command', () => {
     }
   })
 
-  it('ignores what files, shells and logs put around a time', () => {
-    const around = [
-      ' # ',
-      '#\r',
-      '#\r\n',
-      '\ufeff#',
-      '\u200e#',
-      '"#"',
-      "'#'",
-      '“#”',
-      '[#]',
-      '(#)',
-      '`#`',
-      '#:',
-      '"#",'
-    ]
+  it('ignores what files and copying put around a time', () => {
+    const around = [' # ', '#\r', '#\r\n', '\ufeff#', '\u200e#', '"#"', "'#'", '“#”', '`#`']
     for (const text of [...Object.values(SPELLINGS).flat(), '2h', 'now']) {
       for (const pattern of around) {
         const passed = pattern.replace('#', text)
@@ -172,14 +105,13 @@ describe('the times of the command', () => {
     }
   })
 
-  it('reads any time in any zone, whatever its separators', () => {
+  it('reads any time in any zone', () => {
     const spelling = fc.record({
       seconds: fc.integer({ min: 86_400, max: 4_000_000_000 }),
       quarters: fc.integer({ min: -48, max: 56 }),
-      inDate: fc.constantFrom('-', '/', '.', ''),
-      between: fc.constantFrom('T', ' ', '_', '-', ', '),
-      inTime: fc.constantFrom(':', '-', '.', '_', ''),
-      beforeZone: fc.constantFrom('', ' ', ' UTC'),
+      inDate: fc.constantFrom('-', '/', ''),
+      between: fc.constantFrom('T', ' '),
+      beforeZone: fc.constantFrom('', ' '),
       inZone: fc.constantFrom(':', '')
     })
     fc.assert(
@@ -187,7 +119,7 @@ describe('the times of the command', () => {
         const iso = new Date((seconds + quarters * 900) * 1_000).toISOString()
         const offset = new Date(Math.abs(quarters) * 900_000).toISOString().slice(11, 16)
         const date = iso.slice(0, 10).replaceAll('-', separators.inDate)
-        const time = iso.slice(11, 19).replaceAll(':', separators.inTime)
+        const time = iso.slice(11, 19)
         const zone = `${quarters < 0 ? '-' : '+'}${offset.replace(':', separators.inZone)}`
         expect(read(date + between + time + beforeZone + zone)).to.equal(BigInt(seconds) * SECOND)
       })
@@ -208,7 +140,16 @@ describe('the times of the command', () => {
         '2026-05-01 14:00 and more'
       ],
       ...['05/01/2026', '01.05.2026', '26-05-01', '01052026', '20122026', '2026-05/01'],
-      ...['2026-13-01', '2026-05-32', '2026-02-30', '2026-Foo-01', '2026-05-011', '17776368000'],
+      ...[
+        '2026-13-01',
+        '2026-05-32',
+        '2026-02-30',
+        '20260230',
+        '2026/2/30 12:00',
+        '2026-Foo-01',
+        '2026-05-011',
+        '17776368000'
+      ],
       ...['2026-05-01T25:00', '2026-05-01 24:01', '2026-05-01 12:60', '2026-05-01 12:00:61'],
       ...['2026-05-01 13pm', '2026-05-01 12:00+25:00', '2026-05-01 12:00+02:60'],
       ...['2026-05-01 14:30 -5 min', '2026-05-01 -1 day', '2026-05-01 14:30 +2 hours'],
@@ -218,12 +159,17 @@ describe('the times of the command', () => {
       ...['2026-05-01.1', '2026-05-01_1', '2026-05-01_14-30-00-1', '2026-05-01 14:30:00-123'],
       `1${','.repeat(100_000)}x`,
       // Each of these could be a time of day, or an offset from UTC.
-      ...['2026-05-01-05:00', '2026-05-01+05:00', '2026-05-01T12-05', '2026-05-01T12:00 02:00']
+      ...['2026-05-01-05:00', '2026-05-01+05:00', '2026-05-01T12-05', '2026-05-01T12:00 02:00'],
+      // The guide does not show these. None may pass for the time that it starts with.
+      ...['2026-05-01 14', '2026-05-01 2pm', '2026-05-01 14.30', '2026-05-01 2:30 p.m.'],
+      ...['2026-05-01 14:00 UTC+2', '2026-05-01 14:00 +2', '2026-05-01 12:00 Asia/Tokyo'],
+      ...['20260501T120000Z', '20260501140000', '20260501-1400', '2026-05-01 14:00:00:123'],
+      ...['2026-May-01', '2026.05.01', '2026年5月1日', 'Fri 2026-05-01', '2026-05-01T11:59:60Z'],
+      ...['-2h', '@1777636800', '1777636800.123', '1777636800 +0200']
     ],
     'use an offset': [
       '2026-05-01 12:00 CST',
-      '2026-05-01 12:00 CET', // In May, Berlin has summer time.
-      '2026-05-01 12:00 Asia/Tokyo'
+      '2026-05-01 12:00 CET' // In May, Berlin has summer time.
     ]
   }
 
