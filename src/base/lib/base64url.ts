@@ -1,12 +1,11 @@
-import { fromString } from 'uint8arrays/from-string'
-import { toString as toText } from 'uint8arrays/to-string'
-
-/** Encodes bytes without padding. Copies them first, because `toText` rejects arrays from another realm, such as encoded text in jsdom. */
+/** Encodes bytes as base64url, without padding. */
 export function toBase64(bytes: Uint8Array): string {
-  return toText(new Uint8Array(bytes), 'base64url')
+  const binary = bytes.reduce((text, byte) => text + String.fromCharCode(byte), '')
+  return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
 }
 
-/** @throws if the text is not base64url */
+/** @throws if the text is neither base64url nor base64 */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
-  return new Uint8Array(fromString(text, 'base64url'))
+  const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'))
+  return Uint8Array.from(binary, (character) => character.charCodeAt(0))
 }

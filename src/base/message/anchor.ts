@@ -5,6 +5,7 @@
 // Version 2 is the message itself, so that both `before` and `after` leave it out. Its side is 0.
 
 import { sha256 } from '@noble/hashes/sha2.js'
+import { fromBase64, toBase64 } from '../lib/base64url.ts'
 import { compareMessages, type SortKey } from './order.ts'
 
 const PLACE_VERSION = 1
@@ -36,15 +37,7 @@ export function toAnchor(
   anchorView.setBigInt64(1, timestamp)
   anchorBytes.set(messageHash, 9)
   anchorBytes.set(sha256(checkedBytes).slice(0, 6), 42)
-  // `toBase64` would bring all the encodings of multiformats into the filter client, and `btoa` is slow for so few bytes.
-  const codes: number[] = []
-  for (let index = 0; index < anchorBytes.length; index += 3) {
-    const bits = (anchorView.getUint16(index) << 8) | anchorView.getUint8(index + 2)
-    for (let shift = 18; shift >= 0; shift -= 6) {
-      codes.push(DIGITS.charCodeAt((bits >> shift) & 63))
-    }
-  }
-  return String.fromCharCode(...codes)
+  return toBase64(anchorBytes)
 }
 
 /** Compares the timestamps and hashes in two anchors. Decoding them is slow, and seldom needed. */
@@ -96,8 +89,7 @@ export function parseAnchor(text: string): Anchor | undefined {
 }
 
 function decode(digits: string): Anchor {
-  const text = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
-  const bytes = Uint8Array.from(text, (one) => one.charCodeAt(0))
+  const bytes = fromBase64(digits)
   return {
     isMessage: bytes[0] === MESSAGE_VERSION,
     timestamp: new DataView(bytes.buffer).getBigInt64(1),

@@ -1,4 +1,5 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
+import { fromBase64, toBase64 } from '../../base/lib/base64url.ts'
 import { encodeText, fromHex } from '../../base/lib/bytes.ts'
 import { assertText, isBytes } from '../../base/lib/checks.ts'
 import { unwrap, warnOnce } from '../../base/lib/input.ts'
@@ -91,10 +92,7 @@ export function formatKey(key: Uint8Array): string {
   if (!isBytes(key) || (key.length !== PUBLIC_KEY_BYTES && !isCompressed)) {
     assertKey('key', key)
   }
-  return btoa(String.fromCharCode(...key))
-    .replaceAll('+', '-')
-    .replaceAll('/', '_')
-    .replace('=', '')
+  return toBase64(key)
 }
 
 /**
@@ -121,8 +119,7 @@ export function parseKey(text: string): Uint8Array<ArrayBuffer> {
       `has ${(hex ?? digits).length} ${hex ? 'hex digits' : 'characters'}, but a key has 43 characters (64 in hex) and a public key has 87 (130 in hex); check that you copied it correctly`
     )
   }
-  const binary = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
-  return Uint8Array.from(binary, (character) => character.charCodeAt(0))
+  return fromBase64(digits)
 }
 
 /**

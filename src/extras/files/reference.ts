@@ -1,5 +1,6 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes } from '@noble/hashes/utils.js'
+import { fromBase64, toBase64 } from '../../base/lib/base64url.ts'
 import { encodeText, isSame, toHex } from '../../base/lib/bytes.ts'
 import { unwrap } from '../../base/lib/input.ts'
 import { InvalidArgumentError, LimitExceededError, UnsupportedError } from '../../errors.ts'
@@ -81,8 +82,7 @@ export function formatReference(reference: Reference): string {
     return field.subarray(0, 1 + field[0])
   })
   const body = concatBytes(key, encodeParts([root]), numbers, ...texts)
-  const base64 = btoa(String.fromCharCode(...body, ...toCheck(body)))
-  return `wlf1.${base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
+  return `wlf1.${toBase64(concatBytes(body, toCheck(body)))}`
 }
 
 /** Throws as {@link describeFile}. */
@@ -139,8 +139,7 @@ function decodeBody(text: string): Uint8Array {
   }
   const isBase64 =
     text.length <= MAX_CHARACTERS && /^[\w-]*$/.test(base64) && base64.length % 4 !== 1
-  const binary = isBase64 ? atob(base64.replaceAll('-', '+').replaceAll('_', '/')) : ''
-  const bytes = Uint8Array.from(binary, (character) => character.charCodeAt(0))
+  const bytes = fromBase64(isBase64 ? base64 : '')
   const body = bytes.subarray(0, -CHECK_BYTES)
   if (!isSame(toCheck(body), bytes.subarray(-CHECK_BYTES))) {
     throw new InvalidArgumentError('reference', 'was truncated or altered')
