@@ -57,7 +57,7 @@ export class SharedState {
   readonly ephemeral = new Listeners<StoredMessage>()
   readonly #listeners = new Listeners<ResumeState>()
   #tabs: BroadcastChannel | undefined
-  /** Separate, because tabs of earlier versions take everything on `#tabs` for a state. */
+  /** Carries the ephemeral messages, which other tabs would take for a state on `#tabs`. */
   #messages: BroadcastChannel | undefined
   #current: ResumeState = {
     status: 'offline',

@@ -145,8 +145,7 @@ export class Refusals {
     const allowances = [...this.#all.values()].map(({ access, hasWorked, causes }) => ({
       access,
       wasAdmitted: hasWorked,
-      attempts: Math.min(1, causes.size),
-      dueInMs: 0
+      attempts: Math.min(1, causes.size)
     }))
     const syncedAgoMs = monotonicNow() - this.syncedAtMs
     return { allowances, admitted: [...this.#admitted], syncedAgoMs }

@@ -44,12 +44,11 @@ export interface Access extends Topic {
   readonly action: 'push' | 'query' | 'subscribe'
 }
 
-/** A refusal that is not new to the next leading tab. Tabs of 0.4.0 need these fields too. */
+/** A refusal that is not new to the next leading tab. */
 export interface KnownRefusal {
   readonly access: Access
   /** Above zero if it is still owed a call of `connect`. */
   readonly attempts: number
-  readonly dueInMs: number
   readonly wasAdmitted: boolean
 }
 
