@@ -60,8 +60,6 @@ export class App {
   /** The calls of `connect` that have returned a node, and those that have thrown. */
   returns = 0
   throws = 0
-  /** The tab of each node that has replaced its connections. */
-  readonly redials: Tab[] = []
   /** What is refused whatever the session. */
   forbids: (request: Request) => boolean = () => false
   /** Each request about a topic, admitted or not. */
@@ -222,12 +220,7 @@ export class App {
         await inner.close()
       }
     }
-    const replaceConnections = async (): Promise<void> => {
-      this.redials.push(tab)
-      set('connecting')
-      dial(100)
-    }
-    Object.assign(inner.servicePeers, { pushHost: { replaceConnections, open: async () => true } })
+    Object.assign(inner.servicePeers, { pushHost: { open: async () => true } })
     inner.onConnectionChange((change) => connections.emit(change))
     this.#outages.add(() =>
       tab.queue(() => {

@@ -37,8 +37,6 @@ export class Nodes {
   stall: Error | undefined
   /** Whether `connect` returns the same node each time. Undefined until it has returned twice. */
   isShared: boolean | undefined
-  /** Set whenever the latest node is a new one, or connects again. */
-  hasNewConnection = false
   readonly #init: NodesInit
   readonly #listener: NodesListener
   #current: Lease | undefined
@@ -165,7 +163,6 @@ export class Nodes {
     if (this.latest !== undefined) {
       this.isShared = node === this.latest
     }
-    this.hasNewConnection ||= node !== this.latest
     this.#latest?.release().catch(() => {})
     this.#latest = lease
     this.failure = undefined
@@ -185,7 +182,6 @@ export class Nodes {
     let before = node.state.status
     const removeListener = node.onStateChange(({ status }) => {
       if (status === 'ready' && before !== 'ready' && node === this.spare) {
-        this.hasNewConnection = true
         this.#listener.onNode(false)
       }
       before = status

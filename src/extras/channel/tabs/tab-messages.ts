@@ -123,8 +123,6 @@ export type TabMessage =
   | { readonly type: 'redial' }
   /** The `connect` of a tab has returned a node. */
   | { readonly type: 'returned'; readonly tab: string }
-  /** A node that has to stay open has connected with the leader's peer id. */
-  | { readonly type: 'twin' }
   /** Asks each tab for a message of the type `tab`. */
   | { readonly type: 'roll-call' }
   | {
