@@ -8,9 +8,6 @@ const FRESH_MS = 1_000
 const REQUEST_MS = 3_000
 const PROOF_MS = 10_000
 
-/** How many earlier pushes of its topic a small one may pass. If weak evidence is wrong, a few can still use their reserved timestamps. */
-const MAX_PASSED = { strong: Infinity, weak: 4, none: 0 }
-
 /** A push that no node has accepted yet. */
 export interface PendingPush {
   readonly contentTopic: string
@@ -129,19 +126,17 @@ export class TopicOrder {
     if (!sizeLimit.letsPass(push.bytes)) {
       return false
     }
-    let left = MAX_PASSED[sizeLimit.evidence]
     const topic = this.#topicOf(push)
-    if (!topic.has(push) || (left === Infinity && !push.needsProof)) {
+    if (!topic.has(push) || !push.needsProof) {
       return true
     }
     for (const [earlier, stamp] of topic) {
       if (earlier === push) {
         // After a refusal it waits for its turn, since a message with a proof gets a new timestamp only once.
-        return !push.needsProof || stamp?.isUsed !== true
+        return stamp?.isUsed !== true
       }
       // Proofs take too long for reserved timestamps to keep the order.
-      const isProvedLater = push.needsProof && stamp?.isUsed !== true
-      if (isProvedLater || (!sizeLimit.letsPass(earlier.bytes) && --left < 0)) {
+      if (stamp?.isUsed !== true) {
         return false
       }
     }

@@ -10,6 +10,7 @@ import { runs, seed } from '../../helpers/property.ts'
 import { push3Peer } from '../../helpers/push-peers.ts'
 
 const BY_COUNT = 'Request rejected due to too many requests'
+const BY_SIZE = 'too many bytes'
 
 describe(`the order of pushes (seed ${seed})`, () => {
   const clock = useFakeClock({ mode: 'auto' })
@@ -87,9 +88,10 @@ describe(`the order of pushes (seed ${seed})`, () => {
             [37, 10_000, 1],
             [37, 10_000, 2]
           ),
-          // If others have used the limit up, only the node's words tell it from a limit on size.
+          // What the node says, and how much of the limit others have used.
           start: fc.constantFrom<[string | undefined, number][]>(
             [undefined, 0],
+            [undefined, Infinity],
             [BY_COUNT, 0],
             [BY_COUNT, Infinity]
           ),
@@ -181,7 +183,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
 
   it('is kept if a small one passes large ones that the node takes soon after', async () => {
     const endMs = clock.nowMs + 3_000
-    const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])
+    const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs], BY_SIZE)
     const large = Array.from({ length: 4 }, () => push(100_000))
     await Promise.all([...large, push(10, 0, { timeoutMs: 500 })])
     expectOrder(5)
@@ -200,7 +202,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
       let ageMs = NaN
       const { push, nodes } = setUp(
         [(bytes) => bytes < 1_000 || clock.nowMs > endMs],
-        undefined,
+        BY_SIZE,
         50,
         { attemptTimeoutMs: 25_000 }
       )
@@ -224,7 +226,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
 
   it('lets other topics pass at a prover, which still gets one message at a time', async () => {
     const endMs = clock.nowMs + 5_000
-    const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])
+    const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs], BY_SIZE)
     let running = 0
     const work = async () => {
       expect(++running).to.equal(1)

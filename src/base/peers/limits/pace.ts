@@ -86,7 +86,7 @@ export function takePlace(): number {
 export class Pace {
   /** What the link has carried when it last held a request up, or more recently, in bytes per millisecond. */
   bytesPerMs = Infinity
-  readonly sizeLimit: SizeLimit
+  readonly sizeLimit = new SizeLimit()
   readonly #maxRunning: number
   readonly #maxWaiting: number
   readonly #limit: RateLimit
@@ -104,9 +104,7 @@ export class Pace {
   constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
     this.#maxRunning = maxRunning
     this.#maxWaiting = maxWaiting
-    const now = toMonotonic(clock?.now)
-    this.#limit = new RateLimit({ now, sleep: clock?.sleep ?? delay })
-    this.sizeLimit = new SizeLimit(now)
+    this.#limit = new RateLimit({ now: toMonotonic(clock?.now), sleep: clock?.sleep ?? delay })
   }
 
   /** Requests that have their turn. */
@@ -219,11 +217,7 @@ export class Pace {
   report(error?: unknown, bytes?: number): void {
     if (isRateLimit(error)) {
       if (bytes !== undefined) {
-        this.sizeLimit.refuse(
-          bytes,
-          (error as RemoteStatusError).statusDesc,
-          !this.#limit.isPausing
-        )
+        this.sizeLimit.refuse(bytes, (error as RemoteStatusError).statusDesc)
       }
       this.#limit.refuse()
       this.#window = FIRST_WINDOW
@@ -234,7 +228,9 @@ export class Pace {
       if (!this.sizeLimit.letsPass(bytes ?? 0)) {
         this.#limit.accept(this.running === 0)
       }
-      this.sizeLimit.accept(bytes ?? 0, !this.#limit.isPausing)
+      if (!this.#limit.isPausing) {
+        this.sizeLimit.lift()
+      }
     }
     this.admit()
   }
