@@ -15,8 +15,8 @@ const LISTEN_MS = 7_000
 const frequent = new WeakSet<StreamMuxer>()
 
 /**
- * Whether the peer pings every few seconds, as our nodes do since 0.4.0. They send something even while they read a large message
- * slowly. Identify does not tell their version.
+ * Whether the peer pings every few seconds, as our nodes do. Unlike other software, such a peer sends something even while it reads a
+ * large message slowly.
  */
 export function pingsOften(connection: Connection): boolean {
   return frequent.has((connection as Connection & { muxer: StreamMuxer }).muxer)

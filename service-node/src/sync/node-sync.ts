@@ -18,7 +18,10 @@ import { toSyncArchive } from './sync-archive.ts'
 /** An index of this size takes 64 MB. */
 const MAX_ENTRIES = 1_000_000
 
-/** Room for the pubsub topic in a transfer. With the usual message size there is none, because older nodes refuse larger transfers. */
+/**
+ * Room for the pubsub topic in a transfer. With the usual message size there is none, because light clients with the default limit
+ * refuse larger transfers, and so does logos-delivery before v0.40.
+ */
 const TOPIC_BYTES = 1024
 
 export interface NodeSyncInit {
