@@ -152,7 +152,7 @@ describe('sync', () => {
     const node = await nodeWith([stored], { maxMessageBytes: 200_000 })
     const light = await lightNode(node)
     const archive = createMemoryArchive()
-    const running = await sync(light, archive, { transferIdleMs: 1 })
+    const running = await sync(light, archive)
     const result = await running.syncNow()
     expect(result).to.deep.include({ outcome: 'reconciled', received: 1, missing: 0 })
   })
@@ -164,7 +164,7 @@ describe('sync', () => {
     const node = await nodeWith([stored], { maxMessageBytes: 200_000 })
     const light = await lightNode(node)
     const archive = createMemoryArchive()
-    const running = await sync(light, archive, { transferIdleMs: 1 }, false)
+    const running = await sync(light, archive, {}, false)
     expect(await running.syncNow()).to.deep.include({ outcome: 'partial', missing: 1 })
   })
 

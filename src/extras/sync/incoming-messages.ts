@@ -7,6 +7,7 @@ import { assertLimit } from '../../base/wire/sync-bytes.ts'
 import type { SyncId } from '../../base/wire/sync-payload.ts'
 import { filterMatcher, type SyncTopics } from './engine/sync-index.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
+import { MAX_MESSAGES, MAX_TOTAL_BYTES, TRANSFER_IDLE_MS } from './limits.ts'
 import type { LocalIndex } from './local-index.ts'
 import type { SyncArchive, SyncSettings } from './options.ts'
 import type { Emit, SyncRejection } from './progress.ts'
@@ -104,7 +105,6 @@ export class IncomingMessages {
     source: Source
   ): SyncRejection | undefined {
     const { timeStart, timeEnd } = this.window
-    const { settings } = this.#init
     const { contentTopic, timestamp = 0n, ephemeral } = message
     if (contentTopic === '' || ephemeral === true) {
       return 'invalid'
@@ -127,8 +127,8 @@ export class IncomingMessages {
       return 'unexpected'
     }
     this.#sizeBytes += sizeBytes
-    assertLimit(this.#isStored.size + 1, settings.maxMessages, 'messages')
-    assertLimit(this.#sizeBytes, settings.maxMessageBytes, 'bytes')
+    assertLimit(this.#isStored.size + 1, MAX_MESSAGES, 'messages')
+    assertLimit(this.#sizeBytes, MAX_TOTAL_BYTES, 'bytes')
     this.#isStored.set(key, false)
     this.#accepted[source].push({ ...message, pubsubTopic, messageHash: hash })
     return undefined
@@ -163,23 +163,22 @@ export class IncomingMessages {
   }
 
   /**
-   * Waits until no message is missing, or none has arrived for `transferIdleMs`.
+   * Waits until no message is missing, or none has arrived for `TRANSFER_IDLE_MS`.
    *
    * @throws the archive's error if a write failed, or the signal's reason
    */
   async wait(signal: AbortSignal): Promise<void> {
-    const { settings, link } = this.#init
-    const { transferIdleMs, given } = settings
+    const { link } = this.#init
     const waiting = new Deadline([signal])
     const run = async (): Promise<void> => {
       for (let isIdle = false; !isIdle; ) {
         const { waking } = this.#pauses
         await this.untilStored(signal)
         const movedAtMs = waiting.movedAtMs(Infinity)
-        if (this.#missing.size > 0 && (await this.#pauses.wait(transferIdleMs, waking, signal))) {
+        if (this.#missing.size > 0 && (await this.#pauses.wait(TRANSFER_IDLE_MS, waking, signal))) {
           waiting.renew()
         } else {
-          isIdle = given.transferIdleMs !== undefined || waiting.movedAtMs(Infinity) === movedAtMs
+          isIdle = waiting.movedAtMs(Infinity) === movedAtMs
         }
       }
     }
@@ -200,7 +199,7 @@ export class IncomingMessages {
   }
 }
 
-/** The sessions that still accept messages: the running ones, and those that ended less than `lateTransferMs` ago. */
+/** The sessions that still accept messages: the running ones, and those that ended less than `LATE_TRANSFER_MS` ago. */
 export class RecentSessions {
   readonly #now: () => number
   #sessions: readonly IncomingMessages[] = []

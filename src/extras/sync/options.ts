@@ -1,5 +1,4 @@
 import { toMonotonic, wallNow } from '../../base/lib/async/clock.ts'
-import { withDeadline } from '../../base/lib/async/deadline.ts'
 import {
   assertKnownKeys,
   assertMethod,
@@ -15,7 +14,6 @@ import { InvalidArgumentError } from '../../errors.ts'
 import type { StoreClient } from '../../store/store-client.ts'
 import type { ArchiveKey } from '../archive/archive.ts'
 import type { Locks } from '../lib/locks.ts'
-import type { SyncSessionOptions } from './engine/sync-session.ts'
 
 /** Dependencies of {@link createSync}. */
 export interface SyncComponents {
@@ -77,21 +75,11 @@ export type SyncKey = Pick<ArchiveKey, 'messageHash' | 'pubsubTopic' | 'contentT
   readonly timestamp?: bigint | undefined
 }
 
-/** The default options for {@link createSync}. */
-export const SYNC_DEFAULTS = {
+const DEFAULT_NUMBERS = {
   intervalMs: 300_000,
   rangeMs: 3_600_000,
   jitterMs: 20_000,
-  servedRangeMs: 21_600_000,
-  timeoutMs: 120_000,
-  replyTimeoutMs: 15_000,
-  transferIdleMs: 3_000,
-  lateTransferMs: 60_000,
-  maxBackoffMs: 3_600_000,
-  maxEntries: 1_000_000,
-  maxMessages: 100_000,
-  maxMessageBytes: 256 * 1024 * 1024,
-  maxServedSessions: 4
+  maxEntries: 1_000_000
 } as const
 
 /** Options for {@link createSync}. All durations are in milliseconds. */
@@ -131,43 +119,6 @@ export interface SyncOptions {
    */
   readonly jitterMs?: number | undefined
   /**
-   * How far back a peer-initiated session can go, in milliseconds. Defaults to 6 hours.
-   *
-   * @default 21600000
-   */
-  readonly servedRangeMs?: number | undefined
-  /**
-   * A hard time limit for a whole session, including its transfers, in milliseconds. If omitted, a
-   * session has an idle timeout of 120 s instead, which restarts whenever it makes progress.
-   */
-  readonly timeoutMs?: number | undefined
-  /**
-   * A hard time limit on the wait for each payload from the peer, in milliseconds. If omitted, an
-   * idle timeout of 15 s applies instead, which restarts whenever the exchange makes progress.
-   */
-  readonly replyTimeoutMs?: number | undefined
-  /**
-   * A hard time limit on the wait for each message that the peer transfers, in milliseconds. If
-   * omitted, an idle timeout of 3 s applies instead, which restarts whenever the transfer makes
-   * progress.
-   *
-   * After a timeout, the missing messages are requested from store nodes.
-   */
-  readonly transferIdleMs?: number | undefined
-  /**
-   * How long after a session ends to keep accepting the messages that the session found to be
-   * missing, in milliseconds.
-   *
-   * @default 60000
-   */
-  readonly lateTransferMs?: number | undefined
-  /**
-   * The maximum time to back off from a failing peer. The backoff starts at `intervalMs`.
-   *
-   * @default 3600000
-   */
-  readonly maxBackoffMs?: number | undefined
-  /**
    * The maximum number of messages in the in-memory index that sync uses to compare the archive
    * with peers. When the index is full, its oldest entries are dropped. A session fails with
    * `ERR_LIMIT_EXCEEDED` if the archive has more messages than this in the session's time range.
@@ -176,21 +127,6 @@ export interface SyncOptions {
    */
   readonly maxEntries?: number | undefined
   /**
-   * The maximum number of messages to accept in one sync session, whether they come from the peer
-   * or from store nodes. A session also stops comparing messages once it has found this many
-   * differences.
-   *
-   * @default 100000
-   */
-  readonly maxMessages?: number | undefined
-  /**
-   * The maximum total size of the messages to accept in one sync session, in bytes. Defaults to
-   * 256 MiB.
-   *
-   * @default 268435456
-   */
-  readonly maxMessageBytes?: number | undefined
-  /**
    * The maximum size of a single transferred message, including its pubsub topic, in bytes.
    *
    * Defaults to the network's message size limit (plus 1 KiB for the pubsub topic) or 153,600
@@ -198,15 +134,6 @@ export interface SyncOptions {
    * v0.40 accept at most 150 KiB, so larger messages aren't sent to them.
    */
   readonly maxTransferBytes?: number | undefined
-  /** The maximum number of peers to serve concurrently. @default 4 */
-  readonly maxServedSessions?: number | undefined
-  /**
-   * Tuning options and limits for the reconciliation protocol. By default, they are chosen to suit
-   * each peer.
-   */
-  readonly session?: Partial<SyncSessionOptions> | undefined
-  /** If true, no automatic sessions start while the page is hidden. @default false */
-  readonly pauseWhileHidden?: boolean | undefined
   /**
    * The name of the lock that coordinates tabs. Among tabs that use the same name, only one syncs
    * automatically.
@@ -240,24 +167,18 @@ export interface SyncPlatform {
 }
 
 /** The part of `document` that tells whether the page is visible. */
-export type PageVisibility = Pick<
-  Document,
-  'visibilityState' | 'addEventListener' | 'removeEventListener'
->
+type PageVisibility = Pick<Document, 'visibilityState' | 'addEventListener' | 'removeEventListener'>
 
 /** Options with all defaults filled in. */
 export type SyncSettings = SyncPlatform & {
   readonly [Name in keyof Omit<SyncOptions, 'platform'>]-?: NonNullable<SyncOptions[Name]>
-} & {
-  /** The time limits that the app has set. Unlike the defaults, they do not start again with progress. */
-  readonly given: Pick<SyncOptions, 'timeoutMs' | 'replyTimeoutMs' | 'transferIdleMs'>
 }
 
 /** @throws an {@link InvalidArgumentError} naming the invalid option */
 export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): SyncSettings {
   const { platform, ...given } = options
   const defaults = {
-    ...SYNC_DEFAULTS,
+    ...DEFAULT_NUMBERS,
     // The limit of a network leaves 1 KiB for the pubsub topic.
     maxTransferBytes: Math.max(
       MAX_TRANSFER_BYTES,
@@ -267,16 +188,13 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     contentTopics: [],
     serve: false,
     serveLookups: options.serve ?? false,
-    session: {},
     automatic: true,
-    pauseWhileHidden: false,
     lockName: 'waku-light:sync'
   }
   assertKnownKeys(given, Object.keys(defaults))
   const settings = {
     ...defaults,
     ...definedOnly(given),
-    given,
     now: wallNow,
     monotonicNow: toMonotonic(platform?.now),
     random: Math.random,
@@ -298,31 +216,11 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
   }
   const { jitterMs } = settings
   assertPositive({ ...settings, jitterMs: jitterMs === 0 ? 1 : jitterMs }, [
-    ...Object.keys(SYNC_DEFAULTS),
+    ...Object.keys(DEFAULT_NUMBERS),
     'maxTransferBytes'
   ])
-  const { pubsubTopics, contentTopics, session } = settings
-  return {
-    ...settings,
-    pubsubTopics: [...pubsubTopics],
-    contentTopics: [...contentTopics],
-    session: { ...session }
-  }
-}
-
-/** Waits for a peer within `replyTimeoutMs`. */
-export async function withReplyTimeout<T>(
-  operation: string,
-  { given, replyTimeoutMs }: SyncSettings,
-  signal: AbortSignal,
-  run: (signal: AbortSignal) => Promise<T>
-): Promise<T> {
-  return await withDeadline(
-    operation,
-    { signal, timeoutMs: given.replyTimeoutMs },
-    replyTimeoutMs,
-    (deadline) => run(deadline.signal)
-  )
+  const { pubsubTopics, contentTopics } = settings
+  return { ...settings, pubsubTopics: [...pubsubTopics], contentTopics: [...contentTopics] }
 }
 
 /** @throws an {@link InvalidArgumentError} naming the component that is missing */

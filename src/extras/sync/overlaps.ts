@@ -1,6 +1,7 @@
 import { delay } from '../../base/lib/async/deadline.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { SyncContext } from './context.ts'
+import { LATE_TRANSFER_MS } from './limits.ts'
 
 /** How often a call starts again. The sessions may also overlap at a peer that answers none of them. */
 const MAX_REPEATS = 3
@@ -22,7 +23,7 @@ export async function repeatAfterOverlap<T>(
 ): Promise<T> {
   for (let repeats = 0; ; repeats++) {
     // A session that ends from now on takes late transfers at least until then.
-    const earliestMs = settings.monotonicNow() + settings.lateTransferMs
+    const earliestMs = settings.monotonicNow() + LATE_TRANSFER_MS
     try {
       return await run()
     } catch (error) {

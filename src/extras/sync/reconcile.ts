@@ -1,3 +1,4 @@
+import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { Frames } from '../../base/peers/transport/frames.ts'
 import { RECONCILIATION_PROTOCOL } from '../../base/wire/sync.ts'
@@ -15,7 +16,7 @@ import {
   toScope
 } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
-import { type SyncSettings, withReplyTimeout } from './options.ts'
+import { MAX_MESSAGES, REPLY_TIMEOUT_MS } from './limits.ts'
 import { findComparedSince, type ProbeStream, requestSample } from './probes.ts'
 import type { SyncResult } from './progress.ts'
 import { agentOf, isReferenceAgent, openFrames, waitForAgent } from './sync-peers.ts'
@@ -31,14 +32,10 @@ export interface OpenedSession {
 }
 
 /** The options for a session with a peer, which may be a reference node. */
-export function sessionOptions(
-  { session }: SyncSettings,
-  layout: SyncLayout = 'topics',
-  isReferenceNode = false
-): SyncSessionOptions {
+function sessionOptions(layout: SyncLayout, isReferenceNode: boolean): SyncSessionOptions {
   const { maxParts } = REFERENCE_NODE_OPTIONS
   const forNode = layout === 'spec' ? { maxParts, tellAgain: true } : REFERENCE_NODE_OPTIONS
-  return { ...SYNC_SESSION_DEFAULTS, ...(isReferenceNode ? forNode : undefined), ...session }
+  return { ...SYNC_SESSION_DEFAULTS, ...(isReferenceNode ? forNode : undefined) }
 }
 
 /** The result of comparing the archives. */
@@ -122,7 +119,7 @@ async function compare(
   if (opened === undefined && scope === undefined) {
     return undefined
   }
-  const options = sessionOptions(settings, layout, isReferenceNode)
+  const options = sessionOptions(layout, isReferenceNode)
   const selected = await index.select(window, signal)
   const session = new SyncSession({ index: selected, filter, window, layout, options })
   const open = (): Promise<Frames> =>
@@ -138,7 +135,7 @@ async function compare(
   const ask: ProbeStream['ask'] = async (payload) => {
     asked++
     await frames.write(payload, signal)
-    return await readPayload(frames, settings, signal)
+    return await readPayload(frames, signal)
   }
   try {
     let firstPayload = opened?.firstPayload
@@ -167,7 +164,7 @@ async function compare(
       firstPayload = since === undefined ? reply : await ask(opening)
     }
     const { toFetch, ...found } = await exchangePayloads(
-      { session, frames, settings, incoming },
+      { session, frames, incoming },
       firstPayload,
       signal
     )
@@ -207,16 +204,15 @@ function likelyLayouts(agent: string): readonly SyncLayout[] {
 interface Exchange {
   readonly session: SyncSession
   readonly frames: Frames
-  readonly settings: SyncSettings
   readonly incoming: IncomingMessages
 }
 
 /**
- * Processes payloads until the session ends, the peer closes the stream, or there are `maxMessages` differences. That limit bounds
+ * Processes payloads until the session ends, the peer closes the stream, or there are `MAX_MESSAGES` differences. That limit bounds
  * our memory if a peer lists the same items again and again.
  */
 async function exchangePayloads(
-  { session, frames, settings, incoming: { peerId, emit } }: Exchange,
+  { session, frames, incoming: { peerId, emit } }: Exchange,
   firstPayload: Uint8Array | undefined,
   signal: AbortSignal
 ): Promise<
@@ -234,10 +230,10 @@ async function exchangePayloads(
       await frames.write(step.reply, signal)
     }
     const { outcome, peerTopics } = step
-    if (outcome !== undefined || toSend.length + toFetch.length >= settings.maxMessages) {
+    if (outcome !== undefined || toSend.length + toFetch.length >= MAX_MESSAGES) {
       return { rounds, outcome, toSend, toFetch, peerTopics }
     }
-    payload = await readPayload(frames, settings, signal)
+    payload = await readPayload(frames, signal)
   }
   return { rounds, outcome: undefined, toSend, toFetch }
 }
@@ -245,10 +241,11 @@ async function exchangePayloads(
 /** Reads a payload. Resolves with undefined if the peer closed the stream. */
 export async function readPayload(
   frames: Frames,
-  settings: SyncSettings,
   signal: AbortSignal
 ): Promise<Uint8Array | undefined> {
-  return await withReplyTimeout('sync reply', settings, signal, (within) => frames.read(within))
+  return await withDeadline('sync reply', { signal }, REPLY_TIMEOUT_MS, (deadline) =>
+    frames.read(deadline.signal)
+  )
 }
 
 /** Ends a stream after an error. If the peer violated the protocol, it closes the stream, as the reference node does. */

@@ -6,14 +6,9 @@ import { RECONCILIATION_PROTOCOL } from '../../base/wire/sync.ts'
 import type { SyncContext } from './context.ts'
 import { type SyncWindow, toServedWindow } from './engine/sync-session.ts'
 import { IncomingMessages } from './incoming-messages.ts'
+import { LATE_TRANSFER_MS, SESSION_TIMEOUT_MS } from './limits.ts'
 import type { Emit, SyncResult } from './progress.ts'
-import {
-  endStream,
-  type OpenedSession,
-  readPayload,
-  reconcile,
-  sessionOptions
-} from './reconcile.ts'
+import { endStream, type OpenedSession, readPayload, reconcile } from './reconcile.ts'
 import { connectTo, findLink } from './sync-peers.ts'
 import { fetchMessages, sendMessages } from './transfer.ts'
 
@@ -26,6 +21,12 @@ export interface SessionCall {
 
 /** How far the clock of a peer may be ahead of ours. */
 const MAX_CLOCK_LEAD_MS = 60_000
+
+/** How far back a session that a peer starts can go. */
+const SERVED_RANGE_MS = 6 * 3_600_000
+
+/** How many peers are answered at a time. */
+const MAX_SERVED_SESSIONS = 4
 
 /**
  * Runs a session with a peer: compares the archives, then transfers the differences both ways.
@@ -54,8 +55,7 @@ export async function runSession(
     : context.node.servicePeers?.traceStream?.(peerId, RECONCILIATION_PROTOCOL)
   trace?.start()
   try {
-    const limit = { signal: call.signal, timeoutMs: call.timeoutMs ?? settings.given.timeoutMs }
-    return await withDeadline('sync', limit, settings.timeoutMs, async ({ signal }) => {
+    return await withDeadline('sync', call, SESSION_TIMEOUT_MS, async ({ signal }) => {
       emit({ type: 'sync:start', detail: { peerId, role, window } })
       const found = await reconcile(context, incoming, opened, signal)
       const { toSend, comparedSince, rounds, sentBytes, receivedBytes } = found
@@ -94,7 +94,7 @@ export async function runSession(
     emit({ type: 'sync:failed', detail: { peerId, error } })
     throw error
   } finally {
-    incoming.closesAtMs = settings.monotonicNow() + settings.lateTransferMs
+    incoming.closesAtMs = settings.monotonicNow() + LATE_TRANSFER_MS
   }
 }
 
@@ -105,19 +105,19 @@ export async function answerSession(
   peerId: string
 ): Promise<void> {
   const { settings, served, signal } = context
-  if (served.has(peerId) || served.size >= settings.maxServedSessions) {
+  if (served.has(peerId) || served.size >= MAX_SERVED_SESSIONS) {
     return
   }
   served.add(peerId)
   try {
-    const firstPayload = await readPayload(frames, settings, signal)
+    const firstPayload = await readPayload(frames, signal)
     if (firstPayload !== undefined) {
       const nowMs = settings.now()
       const all = {
-        timeStart: fromMilliseconds(nowMs - settings.servedRangeMs),
+        timeStart: fromMilliseconds(nowMs - SERVED_RANGE_MS),
         timeEnd: fromMilliseconds(nowMs + MAX_CLOCK_LEAD_MS)
       }
-      const { window, layout } = toServedWindow(firstPayload, all, sessionOptions(settings))
+      const { window, layout } = toServedWindow(firstPayload, all)
       await runSession(context, peerId, window, context, { frames, firstPayload, layout })
     }
   } catch (error) {

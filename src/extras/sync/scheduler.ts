@@ -1,5 +1,5 @@
 import { backoffMs, Pauses } from '../../base/lib/async/backoff.ts'
-import { delay, until } from '../../base/lib/async/deadline.ts'
+import { delay } from '../../base/lib/async/deadline.ts'
 import { fromMilliseconds, type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
 import { isNodeError } from '../../base/lib/verdict.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
@@ -13,10 +13,13 @@ import {
 import { requestLock } from '../lib/locks.ts'
 import type { SyncContext } from './context.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
-import type { PageVisibility, SyncSettings } from './options.ts'
+import type { SyncSettings } from './options.ts'
 import type { SyncResult } from './progress.ts'
 import { runSession, type SessionCall } from './run-session.ts'
 import { findSyncPeers, listKnownPeers } from './sync-peers.ts'
+
+/** The longest time for which a failing peer is avoided. */
+const MAX_BACKOFF_MS = 3_600_000
 
 /** Chooses peers to sync with, and starts sessions automatically: now, after every reconnection, and at an interval. */
 export class Scheduler {
@@ -117,15 +120,12 @@ export class Scheduler {
   /** Runs until the signal of the context is aborted, in one tab at a time. Never rejects. */
   async #run(prune: () => void): Promise<void> {
     const { settings, signal } = this.#context
-    const { intervalMs, lockName, locks, pauseWhileHidden, visibility } = settings
+    const { intervalMs, lockName, locks } = settings
     await this.#report(() =>
       requestLock(locks, lockName, { signal }, async () => {
         // The caller of createSync adds its listeners first.
         await delay(0, signal)
         for (;;) {
-          if (pauseWhileHidden && visibility !== undefined) {
-            await untilVisible(visibility, signal)
-          }
           // Taken before the session, so that a peer that connects meanwhile starts another one.
           const { waking } = this.#pauses
           await this.#report(() => this.#syncOnce(prune))
@@ -164,10 +164,10 @@ export class Scheduler {
 
 /** Avoids peers that failed, for a time that doubles with each failure. */
 export class PeerBackoff {
-  readonly #settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs' | 'maxBackoffMs'>
+  readonly #settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs'>
   readonly #failures = new Map<string, { count: number; untilMs: number }>()
 
-  constructor(settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs' | 'maxBackoffMs'>) {
+  constructor(settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs'>) {
     this.#settings = settings
   }
 
@@ -175,12 +175,12 @@ export class PeerBackoff {
     return (this.#failures.get(peerId)?.untilMs ?? 0) <= this.#settings.monotonicNow()
   }
 
-  /** A peer that does not support the protocol is avoided for `maxBackoffMs` at once. */
+  /** A peer that does not support the protocol is avoided for `MAX_BACKOFF_MS` at once. */
   recordFailure(peerId: string, error: unknown): void {
-    const { intervalMs: minBackoffMs, maxBackoffMs, monotonicNow } = this.#settings
+    const { intervalMs: minBackoffMs, monotonicNow } = this.#settings
     const { count = 0 } = this.#failures.get(peerId) ?? {}
     const failures = hasErrorCode(error, 'ERR_UNSUPPORTED') ? Infinity : count
-    const pauseMs = backoffMs({ minBackoffMs, maxBackoffMs }, failures)
+    const pauseMs = backoffMs({ minBackoffMs, maxBackoffMs: MAX_BACKOFF_MS }, failures)
     this.#failures.set(peerId, { count: count + 1, untilMs: monotonicNow() + pauseMs })
   }
 
@@ -208,12 +208,4 @@ export function toWindow(
     )
   }
   return { timeStart, timeEnd }
-}
-
-async function untilVisible(page: PageVisibility, signal: AbortSignal): Promise<void> {
-  const onChange = (listener: () => void): (() => void) => {
-    page.addEventListener('visibilitychange', listener)
-    return () => page.removeEventListener('visibilitychange', listener)
-  }
-  await until({ onChange }, () => page.visibilityState !== 'hidden', signal)
 }

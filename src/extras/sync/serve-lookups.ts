@@ -1,3 +1,4 @@
+import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { isSame } from '../../base/lib/bytes.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages } from '../../base/message/order.ts'
@@ -10,7 +11,8 @@ import {
   type StoreQueryResponse
 } from '../../base/wire/store-query-3.ts'
 import type { SyncContext } from './context.ts'
-import { type SyncArchive, withReplyTimeout } from './options.ts'
+import { REPLY_TIMEOUT_MS } from './limits.ts'
+import type { SyncArchive } from './options.ts'
 
 /** The largest request to read. 256 hashes take 9 kB. */
 export const MAX_LOOKUP_BYTES = 16 * 1024
@@ -23,11 +25,11 @@ const MAX_PAGE_BYTES = 4_000_000
 
 /** Answers a store query by hash from a peer that has a session. */
 export async function serveLookup(
-  { settings, archive, sessions, signal }: SyncContext,
+  { archive, sessions, signal }: SyncContext,
   frames: Frames,
   peerId: string
 ): Promise<void> {
-  await withReplyTimeout('lookup', settings, signal, async (within) => {
+  await withDeadline('lookup', { signal }, REPLY_TIMEOUT_MS, async ({ signal: within }) => {
     const request = await frames.read(within)
     const hasSession = sessions.forPeer(peerId).length > 0
     if (request !== undefined) {

@@ -1,3 +1,4 @@
+import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { isNodeError } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { Frames } from '../../base/peers/transport/frames.ts'
@@ -14,7 +15,7 @@ import { ProtocolViolationError } from '../../errors.ts'
 import type { SyncContext } from './context.ts'
 import type { SyncLayout } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
-import { withReplyTimeout } from './options.ts'
+import { REPLY_TIMEOUT_MS } from './limits.ts'
 import type { SyncProgress, SyncRejection } from './progress.ts'
 import { agentOf, isReferenceAgent, listKnownPeers, openFrames } from './sync-peers.ts'
 
@@ -56,8 +57,8 @@ export async function sendMessages(
         }
       }
     }
-    await withReplyTimeout('sync transfer', settings, signal, async (within) =>
-      frames?.finish(within)
+    await withDeadline('sync transfer', { signal }, REPLY_TIMEOUT_MS, async (deadline) =>
+      frames?.finish(deadline.signal)
     )
     return sent
   } catch (error) {

@@ -9,7 +9,7 @@ import {
 } from '../../../service-node/test/reference-node/reference-node.ts'
 import { serveSync } from '../../../service-node/test/reference-node/sync.ts'
 import { collect } from '../../helpers/collect.ts'
-import { makeMessages, NOW_MS } from './fixtures.ts'
+import { makeMessages, NOW_MS, sleepLong } from './fixtures.ts'
 
 const pubsubTopic = '/waku/2/rs/1/0'
 const RARE = '/app/1/rare/proto'
@@ -38,11 +38,8 @@ describe('at the model of the reference node', () => {
     // Without a peer id, as people type the address of a local node.
     const node = await createLightNode({ network, serviceNodes: [peer.address.split('/p2p/')[0]!] })
     const archive = createMemoryArchive()
-    const platform = { now: () => NOW_MS }
-    const sync = await createSync(
-      { node, archive },
-      { automatic: false, transferIdleMs: 60_000, platform, ...options }
-    )
+    const platform = { now: () => NOW_MS, sleep: sleepLong }
+    const sync = await createSync({ node, archive }, { automatic: false, platform, ...options })
     closing.push(
       () => node.close(),
       () => sync.close()

@@ -1,5 +1,6 @@
 // Messages, archives, and syncs that run on nodes in memory.
 
+import { delay } from '../../../src/base/lib/async/deadline.ts'
 import { compareBytes } from '../../../src/base/lib/bytes.ts'
 import { messageHash, type StoredMessage } from '../../../src/base/message/message.ts'
 import { type Archive, createMemoryArchive } from '../../../src/extras/archive/index.ts'
@@ -83,4 +84,9 @@ export function storeOf(
       }
     }
   }
+}
+
+/** A `sleep` with which a session waits for transfers however busy the machine is. */
+export function sleepLong(_ms: number, signal: AbortSignal): Promise<void> {
+  return delay(60_000, signal)
 }

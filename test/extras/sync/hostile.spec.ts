@@ -5,6 +5,7 @@ import { decodeSyncPayload, encodeSyncPayload } from '../../../src/base/wire/syn
 import type { SyncId, SyncPayload, SyncRange } from '../../../src/base/wire/sync-payload.ts'
 import { encodeTransfer } from '../../../src/base/wire/sync-transfer.ts'
 import type { SyncProgress, SyncRejection } from '../../../src/extras/sync/index.ts'
+import { FakeClock } from '../../helpers/fake-clock.ts'
 import { closeSyncs, makeMessages, NOW, NOW_MS, startSync, storeOf } from './fixtures.ts'
 import { MemoryNode } from './memory-network.ts'
 import { PUBSUB_TOPIC, toHash } from './twin.ts'
@@ -66,24 +67,24 @@ describe('createSync with a hostile peer', () => {
     expect(asked()).to.be.within(100, 102)
   })
 
-  it('ends a session if the peer keeps sending an empty list', async () => {
-    const { outcome, asked } = await syncWith([listed([], false)], { maxMessages: 50 })
-    expect(outcome).to.include({ outcome: 'partial', rounds: 3, missing: 0 })
-    expect(asked()).to.be.within(3, 4)
+  it('ends a session if the peer keeps sending an empty list [long]', async () => {
+    const { outcome, asked } = await syncWith([listed([], false)], {}, makeMessages(2_500))
+    expect(outcome).to.include({ outcome: 'partial', rounds: 40, missing: 0 })
+    expect(asked()).to.be.within(40, 41)
   })
 
-  it('ends a session if the peer lists new items in every payload', async () => {
+  it('ends a session if the peer lists new items in every payload [long]', async () => {
     const answers = [1, 2, 3, 4, 5].map((round) =>
       listed(
-        Array.from({ length: 20 }, (_, index) => ({
+        Array.from({ length: 40_000 }, (_, index) => ({
           timestamp: START + BigInt(index),
-          hash: new Uint8Array(32).fill(20 * round + index)
+          hash: toHash(40_000 * round + index)
         })),
         false
       )
     )
-    const { outcome } = await syncWith(answers, { maxMessages: 50 }, [])
-    expect(outcome).to.include({ outcome: 'partial', rounds: 3, missing: 60 })
+    const { outcome } = await syncWith(answers, {}, [])
+    expect(outcome).to.include({ outcome: 'partial', rounds: 3, missing: 120_000 })
   })
 
   it('rejects a payload that announces a million items', async () => {
@@ -142,9 +143,11 @@ describe('createSync with a hostile peer', () => {
   it('times out if the peer does not answer', async () => {
     const [a, b] = pair()
     b.script(RECONCILIATION_PROTOCOL, () => new Promise(() => undefined))
-    const { sync } = await startSync(a, [], { replyTimeoutMs: 20 })
+    const { sync } = await startSync(a, [])
+    const clock = new FakeClock({ mode: 'auto' }).install()
     const error = await sync.syncNow({ peer: 'theirs' }).catch((caught: unknown) => caught)
-    expect(error).to.have.property('code', 'ERR_TIMEOUT')
+    clock.uninstall()
+    expect(error).to.include({ code: 'ERR_TIMEOUT', timeoutMs: 15_000 })
   })
 
   it('does not report in-sync if the peer closes without an answer', async () => {
@@ -220,8 +223,8 @@ describe('createSync with a hostile peer', () => {
         transfer.addEventListener('close', () => taken.resolve())
         const writer = lpStream(transfer)
         try {
-          for (const frame of frames) {
-            await writer.write(frame)
+          for (let start = 0; start < frames.length; start += 200) {
+            await writer.writeV(frames.slice(start, start + 200))
           }
           await transfer.close()
         } catch {
@@ -285,15 +288,15 @@ describe('createSync with a hostile peer', () => {
       expect(await call).to.have.property('code', 'ERR_CLOSED')
     })
 
-    it('resets the stream if the peer sends more messages than allowed', async () => {
-      const messages = makeMessages(30)
+    it('resets the stream if the peer sends more than 100,000 messages [slow]', async () => {
+      const messages = Array.from({ length: 100_020 }, (_, index) =>
+        makeMessages(1, { timestamp: START + BigInt(index) })
+      ).flat()
       const claimed = messages
+        .slice(0, 100_000)
         .map(({ timestamp = 0n, messageHash: hash }) => ({ timestamp, hash }))
-        .reverse()
-      const { archive, sync, call } = await transferWith(claimed, messages.map(frameOf), {
-        maxMessages: 10
-      })
-      expect(await archive.count()).to.equal(10)
+      const { archive, sync, call } = await transferWith(claimed, messages.map(frameOf))
+      expect(await archive.count()).to.equal(100_000)
       await sync.close()
       await call
     })
@@ -348,9 +351,9 @@ describe('createSync with a hostile peer', () => {
   })
 
   describe('that starts sessions', () => {
-    async function served(options: Parameters<typeof startSync>[2] = {}) {
+    async function served() {
       const [a, b] = pair()
-      const ours = await startSync(a, makeMessages(20), { serve: true, ...options })
+      const ours = await startSync(a, makeMessages(20), { serve: true })
       const events: SyncProgress[] = []
       ours.sync.onEvent((event) => events.push(event))
       return { a, b, events, ...ours }
@@ -372,13 +375,16 @@ describe('createSync with a hostile peer', () => {
       first.abort(new Error('done'))
     })
 
-    it('answers at most the configured number of sessions', async () => {
-      const { a, b } = await served({ maxServedSessions: 1 })
-      const c = new MemoryNode('third')
-      a.connect(c)
-      const first = await c.open(a, RECONCILIATION_PROTOCOL)
+    it('answers at most four sessions at a time', async () => {
+      const { a, b } = await served()
+      const others = [1, 2, 3, 4].map((number) => new MemoryNode(`other${number}`))
+      a.connect(...others)
+      const streams = await Promise.all(others.map((one) => one.open(a, RECONCILIATION_PROTOCOL)))
       expect(await isClosed(await b.open(a, RECONCILIATION_PROTOCOL))).to.equal(true)
-      first.abort(new Error('done'))
+      for (const stream of streams) {
+        expect(stream.remoteWriteStatus).to.equal('writable')
+        stream.abort(new Error('done'))
+      }
     })
 
     for (const [what, payload] of [

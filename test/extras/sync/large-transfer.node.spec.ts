@@ -49,7 +49,7 @@ describe('createSync with a peer that reads slowly', () => {
     }
     const served = await createSync(
       { node: { streamHost: libp2p }, archive: theirs },
-      { serve: true, automatic: false, timeoutMs: 600_000 }
+      { serve: true, automatic: false }
     )
     await libp2p.start()
     const node = await createLightNode({

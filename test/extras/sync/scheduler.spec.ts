@@ -3,7 +3,7 @@ import { ConnectionError, UnsupportedError } from 'waku-light/errors'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import { encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import type { SyncProgress } from '../../../src/extras/sync/index.ts'
-import type { PageVisibility, SyncPlatform } from '../../../src/extras/sync/options.ts'
+import type { SyncPlatform } from '../../../src/extras/sync/options.ts'
 import { toSyncSettings } from '../../../src/extras/sync/options.ts'
 import { PeerBackoff } from '../../../src/extras/sync/scheduler.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
@@ -73,14 +73,6 @@ describe('automatic sync', () => {
       await clock.untilTimerIn(5 * MINUTE)
       expect(ends()).to.have.lengthOf(session)
     }
-  })
-
-  it('continues if late transfers are accepted forever', async () => {
-    const { clock, ends } = await started({ lateTransferMs: Infinity })
-    await clock.untilTimerIn(5 * MINUTE)
-    clock.jump(5 * MINUTE)
-    await clock.untilTimerIn(5 * MINUTE)
-    expect(ends()).to.have.lengthOf(2)
   })
 
   it('compares the last hour without the newest 20 seconds [SY-3]', async () => {
@@ -180,33 +172,6 @@ describe('automatic sync', () => {
     expect(ends()).to.have.lengthOf(10)
   })
 
-  it('waits while the page is hidden, if configured', async () => {
-    const listeners = new Set<() => void>()
-    const waits = Promise.withResolvers<void>()
-    const page = {
-      visibilityState: 'hidden',
-      addEventListener: (_type: string, listener: () => void) => {
-        listeners.add(listener)
-        waits.resolve()
-      },
-      removeEventListener: (_type: string, listener: () => void) => listeners.delete(listener)
-    }
-    const { clock, ends, sync } = await started({
-      pauseWhileHidden: true,
-      platform: { visibility: page as unknown as PageVisibility }
-    })
-    await waits.promise
-    expect(ends()).to.be.empty
-    // explicit calls still sync
-    await sync.syncNow()
-    page.visibilityState = 'visible'
-    for (const listener of listeners) {
-      listener()
-    }
-    await clock.untilTimerIn(5 * MINUTE)
-    expect([listeners.size, ends().length]).to.deep.equal([0, 2])
-  })
-
   it('syncs in one tab at a time, and lets the next one take over on close', async () => {
     let holder = Promise.resolve()
     const names: string[] = []
@@ -265,25 +230,25 @@ describe('automatic sync', () => {
 })
 
 describe('PeerBackoff', () => {
-  /** Returns for how long a peer is avoided after some errors, in milliseconds. */
-  function pauseMs(...errors: readonly Error[]): number {
+  /** Returns for how long a peer is avoided after some errors, in minutes. */
+  function pauseMinutes(...errors: readonly Error[]): number {
     let nowMs = 0
-    const backoff = new PeerBackoff({ monotonicNow: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
+    const backoff = new PeerBackoff({ monotonicNow: () => nowMs, intervalMs: 10 * MINUTE })
     for (const error of errors) {
       backoff.recordFailure('peer', error)
     }
     while (!backoff.allows('peer')) {
-      nowMs++
+      nowMs += MINUTE
     }
-    return nowMs
+    return nowMs / MINUTE
   }
 
   it('doubles the pause with each failure, up to the maximum', () => {
     const error = new ConnectionError('gone')
-    expect(pauseMs()).to.equal(0)
-    expect(pauseMs(error)).to.equal(10)
-    expect(pauseMs(error, error, error)).to.equal(40)
-    expect(pauseMs(error, error, error, error)).to.equal(45)
+    expect(pauseMinutes()).to.equal(0)
+    expect(pauseMinutes(error)).to.equal(10)
+    expect(pauseMinutes(error, error, error)).to.equal(40)
+    expect(pauseMinutes(error, error, error, error)).to.equal(60)
   })
 
   it('does not extend a pause if the clock is set back', () => {
@@ -298,6 +263,6 @@ describe('PeerBackoff', () => {
   })
 
   it('uses the maximum at once for a peer that does not support the protocol', () => {
-    expect(pauseMs(new UnsupportedError('no such thing'))).to.equal(45)
+    expect(pauseMinutes(new UnsupportedError('no such thing'))).to.equal(60)
   })
 })

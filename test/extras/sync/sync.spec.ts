@@ -455,6 +455,14 @@ describe('createSync', () => {
     expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'contentTopic' })
   })
 
+  it('throws for a limit that is not an option', async () => {
+    for (const parameter of ['timeoutMs', 'maxMessages', 'session']) {
+      const options = { [parameter]: 1 }
+      const error = await startSync(new MemoryNode('ours'), [], options).catch(String)
+      expect(error).to.contain(`${parameter} is not a known option`)
+    }
+  })
+
   it('throws for an invalid period before it sends anything', async () => {
     const [a, b] = pair()
     const { sync } = await startSync(a, [])

@@ -318,10 +318,9 @@ export class SyncSession {
  */
 export function toServedWindow(
   first: Uint8Array,
-  served: SyncWindow,
-  limits: SyncPayloadLimits
+  served: SyncWindow
 ): { readonly window: SyncWindow; readonly layout: SyncLayout } {
-  const payload = decodeSyncPayload(first, limits)
+  const payload = decodeSyncPayload(first)
   if (typeof payload === 'string') {
     return { window: served, layout: 'topics' }
   }
