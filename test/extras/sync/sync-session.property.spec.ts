@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import type { SyncSessionOptions } from '../../../src/extras/sync/index.ts'
+import type { SyncSessionOptions } from '../../../src/extras/sync/engine/sync-session.ts'
 import { check, isLong, seed } from '../../helpers/property.ts'
 import { ours, type PairResult, reconcile, reference } from './pair.ts'
 import { HOUR, type Scenario, scenarios } from './scenario.ts'

@@ -62,13 +62,6 @@ const LOWEST_HASH = /* @__PURE__ */ new Uint8Array(HASH_BYTES)
  *
  * Each entry uses 53 bytes of memory if entries are inserted in order, and at most 95 bytes
  * otherwise.
- *
- * @example
- * ```ts
- * const index = new SyncIndex()
- * index.insert({ timestamp, hash }, { pubsubTopic, contentTopic })
- * index.prune(now - 3_900_000_000_000n)
- * ```
  */
 export class SyncIndex {
   readonly #maxEntries: number
@@ -81,11 +74,6 @@ export class SyncIndex {
   constructor({ maxEntries = 1_000_000 }: SyncIndexInit = {}) {
     assertInteger('maxEntries', maxEntries, 1)
     this.#maxEntries = maxEntries
-  }
-
-  /** Prevents Vue from wrapping the index in a proxy, which cannot access private fields. */
-  get [Symbol.toStringTag](): string {
-    return 'SyncIndex'
   }
 
   /** The number of entries. */

@@ -147,15 +147,6 @@ export interface SyncStep {
  * hashes. A peer that can choose hashes can therefore make different sets look equal. This means
  * that a session finds lost messages, but offers no guarantees against a malicious peer.
  *
- * @example
- * ```ts
- * const session = new SyncSession({ index, filter, window })
- * await write(session.open())
- * for (let step; step?.outcome === undefined; ) {
- *   step = session.process(await read())
- *   if (step.reply) await write(step.reply)
- * }
- * ```
  * @see WAKU-STORE-SYNC
  */
 export class SyncSession {
@@ -175,21 +166,11 @@ export class SyncSession {
    * @throws an {@link InvalidArgumentError} if the time range in `init.window` is shorter than 8 ns
    */
   constructor(init: SyncSessionInit) {
-    const { pubsubTopics, contentTopics } = init.filter
-    this.#init = {
-      ...init,
-      filter: { pubsubTopics: [...pubsubTopics], contentTopics: [...contentTopics] },
-      window: { ...init.window }
-    }
+    this.#init = init
     this.#options = { ...SYNC_SESSION_DEFAULTS, ...init.options }
     if (init.window.timeEnd - init.window.timeStart < MIN_FINGERPRINT_SPAN) {
       throw new InvalidArgumentError('window', `must span at least ${MIN_FINGERPRINT_SPAN} ns`)
     }
-  }
-
-  /** Prevents Vue from wrapping the session in a proxy, which cannot access private fields. */
-  get [Symbol.toStringTag](): string {
-    return 'SyncSession'
   }
 
   /**
