@@ -1,11 +1,11 @@
 // Peers do not say which time they compare, or whether they apply our topics. These questions find out, with ordinary payloads.
 import { isSame } from '../../base/lib/bytes.ts'
 import { decodeSyncPayload, encodeSyncPayload } from '../../base/wire/sync.ts'
-import type {
-  SyncId,
-  SyncPayload,
-  SyncPayloadLimits,
-  SyncRange
+import {
+  SYNC_PAYLOAD_LIMITS,
+  type SyncId,
+  type SyncPayload,
+  type SyncRange
 } from '../../base/wire/sync-payload.ts'
 import { MIN_FINGERPRINT_SPAN } from './engine/reply.ts'
 import type { SyncBounds, SyncIndex } from './engine/sync-index.ts'
@@ -23,7 +23,6 @@ const MAX_DESCENT = 21
 /** A reconciliation stream on which no session has started yet. */
 export interface ProbeStream {
   readonly scope: SyncPayload['scope']
-  readonly limits: SyncPayloadLimits
   /** Writes a payload and reads the reply; undefined if the peer closed the stream. */
   readonly ask: (payload: Uint8Array) => Promise<Uint8Array | undefined>
 }
@@ -99,11 +98,11 @@ export async function requestSample(
 
 /** Sends ranges, and returns those ranges of the reply that the peer does not skip. */
 async function askAbout(
-  { scope, limits, ask }: ProbeStream,
+  { scope, ask }: ProbeStream,
   ranges: readonly SyncRange[]
 ): Promise<{ readonly reply: Uint8Array | undefined; readonly objections: SyncRange[] }> {
   const reply = await ask(encodeSyncPayload({ scope, ranges }))
-  const payload = reply && decodeSyncPayload(reply, limits, scope.layout)
+  const payload = reply && decodeSyncPayload(reply, SYNC_PAYLOAD_LIMITS, scope.layout)
   const answered = typeof payload === 'object' ? payload.ranges : []
   return { reply, objections: answered.filter(({ type }) => type !== 'skip') }
 }

@@ -2,19 +2,12 @@ import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { Frames } from '../../base/peers/transport/frames.ts'
 import { RECONCILIATION_PROTOCOL } from '../../base/wire/sync.ts'
-import type { SyncId } from '../../base/wire/sync-payload.ts'
+import { SYNC_PAYLOAD_LIMITS, type SyncId } from '../../base/wire/sync-payload.ts'
 import { hasErrorCode, ProtocolViolationError } from '../../errors.ts'
 import type { SyncContext } from './context.ts'
+import { referenceNodeOptions } from './engine/reply.ts'
 import { type SyncFilter, topicMatcher } from './engine/sync-index.ts'
-import {
-  REFERENCE_NODE_OPTIONS,
-  SYNC_SESSION_DEFAULTS,
-  type SyncLayout,
-  type SyncOutcome,
-  SyncSession,
-  type SyncSessionOptions,
-  toScope
-} from './engine/sync-session.ts'
+import { type SyncLayout, type SyncOutcome, SyncSession, toScope } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
 import { MAX_MESSAGES, REPLY_TIMEOUT_MS } from './limits.ts'
 import { findComparedSince, type ProbeStream, requestSample } from './probes.ts'
@@ -29,13 +22,6 @@ export interface OpenedSession {
   readonly frames: Frames
   readonly firstPayload: Uint8Array
   readonly layout: SyncLayout
-}
-
-/** The options for a session with a peer, which may be a reference node. */
-function sessionOptions(layout: SyncLayout, isReferenceNode: boolean): SyncSessionOptions {
-  const { maxParts } = REFERENCE_NODE_OPTIONS
-  const forNode = layout === 'spec' ? { maxParts, tellAgain: true } : REFERENCE_NODE_OPTIONS
-  return { ...SYNC_SESSION_DEFAULTS, ...(isReferenceNode ? forNode : undefined) }
 }
 
 /** The result of comparing the archives. */
@@ -119,11 +105,11 @@ async function compare(
   if (opened === undefined && scope === undefined) {
     return undefined
   }
-  const options = sessionOptions(layout, isReferenceNode)
+  const options = isReferenceNode ? referenceNodeOptions(layout) : undefined
   const selected = await index.select(window, signal)
   const session = new SyncSession({ index: selected, filter, window, layout, options })
   const open = (): Promise<Frames> =>
-    openFrames(node, peerId, RECONCILIATION_PROTOCOL, options.maxPayloadBytes, signal)
+    openFrames(node, peerId, RECONCILIATION_PROTOCOL, SYNC_PAYLOAD_LIMITS.maxPayloadBytes, signal)
   let frames = opened?.frames ?? (await open())
   const traffic = { sentBytes: 0, receivedBytes: 0 }
   const close = async (): Promise<void> => {
@@ -141,7 +127,7 @@ async function compare(
     let firstPayload = opened?.firstPayload
     let comparedSince = window.timeStart
     if (scope !== undefined) {
-      const stream = { scope, limits: options, ask }
+      const stream = { scope, ask }
       const isOld = window.timeStart < fromMilliseconds(settings.now() - USUAL_RANGE_MS)
       const { since, reply } = isOld
         ? await findComparedSince(stream, window)

@@ -12,7 +12,6 @@ describe('splitRange', () => {
     const index = at(...Array.from({ length: 100 }, (_, number) => 1_000 + 10 * number))
     const bounds = { lower: 0n, upper: 5_000n }
     expect(splitRange(index, bounds, 4)).to.deep.equal([1_250n, 1_500n, 1_750n])
-    expect(splitRange(index, bounds, 1)).to.deep.equal([])
     expect(splitRange(index, { lower: 1_000n, upper: 1_020n }, 2)).to.deep.equal([1_010n])
   })
 

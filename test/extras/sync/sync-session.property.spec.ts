@@ -1,22 +1,16 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import type { SyncSessionOptions } from '../../../src/extras/sync/engine/sync-session.ts'
+import type { ReplyOptions } from '../../../src/extras/sync/engine/reply.ts'
 import { check, isLong, seed } from '../../helpers/property.ts'
 import { ours, type PairResult, reconcile, reference } from './pair.ts'
-import { HOUR, type Scenario, scenarios } from './scenario.ts'
+import { createScenario, HOUR, type Scenario, scenarios } from './scenario.ts'
 import { difference, toEntry, toKeys } from './twin.ts'
 
 const maxSize = isLong ? 5_000 : 2_000
 
-const options: fc.Arbitrary<Partial<SyncSessionOptions>> = fc.record(
-  {
-    maxListedItems: fc.constantFrom(0, 1, 5, 100),
-    maxParts: fc.constantFrom(2, 3, 64),
-    maxReplyBytes: fc.constantFrom(0, 100, 2_000),
-    firstParts: fc.constantFrom(2, 16, 100)
-  },
-  { requiredKeys: [] }
-)
+const options: fc.Arbitrary<ReplyOptions> = fc
+  .constantFrom(2, 3, 16, 64, 128)
+  .map((maxParts) => ({ maxParts, tellAll: true, tellAgain: false }))
 
 /**
  * Expects that each side found exactly the messages that it has to send and, if supported, exactly
@@ -53,11 +47,9 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     check(
       fc.property(scenarios(maxSize / 2), options, options, (scenario, first, second) => {
         const { a, b, window } = scenario
-        const unlimited = { maxPayloads: 10_000 }
         const result = reconcile(
-          ours(a, { window, options: { ...first, ...unlimited } }),
-          ours(b, { window, options: { ...second, ...unlimited } }),
-          10_000
+          ours(a, { window, options: first }),
+          ours(b, { window, options: second })
         )
         expectUnion(scenario, result)
         expectNoRepeats(result)
@@ -70,10 +62,10 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     check(
       fc.property(scenarios(maxSize / 2), fc.boolean(), (scenario, both) => {
         const { a, b, window } = scenario
-        const quiet = { tellAll: false }
+        const quiet = { maxParts: 16, tellAll: false, tellAgain: false }
         const result = reconcile(
           ours(a, { window, options: quiet }),
-          ours(b, { window, options: both ? quiet : {} })
+          ours(b, { window, options: both ? quiet : undefined })
         )
         const known = (here: PairResult['initiator'], there: PairResult['initiator']): string[] =>
           toKeys([...here.toSend, ...there.toFetch])
@@ -85,17 +77,16 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     )
   })
 
-  // Small sets: with the smallest replies, the reference node sends most of its set again in each of thousands of payloads.
   for (const role of ['initiator', 'responder']) {
     it(`finds every difference with the reference node, as ${role}`, () => {
       check(
         fc.property(scenarios(2_000), options, (scenario, tuning) => {
           const { a, b, window } = scenario
-          const init = { window, options: { ...tuning, maxPayloads: 10_000 } }
+          const init = { window, options: tuning }
           const isInitiator = role === 'initiator'
           const result = isInitiator
-            ? reconcile(ours(a, init), reference(b, init), 10_000)
-            : reconcile(reference(a, init), ours(b, init), 10_000)
+            ? reconcile(ours(a, init), reference(b, init))
+            : reconcile(reference(a, init), ours(b, init))
           expectUnion(scenario, result)
           expect(toKeys((isInitiator ? result.initiator : result.responder).toFetch)).to.deep.equal(
             isInitiator ? difference(b, a) : difference(a, b)
@@ -105,6 +96,22 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
         30
       )
     })
+  }
+
+  for (const [name, peer] of Object.entries({
+    'this library': ours,
+    'the reference node': reference
+  })) {
+    for (const kind of ['second has nothing', 'all of them']) {
+      it(`finds more differences than fit in one reply, with ${name}: ${kind} [slow]`, () => {
+        const scenario = createScenario(seed, 60_000, 'spread', kind)
+        const { a, b, window } = scenario
+        const result = reconcile(ours(a, { window }), peer(b, { window }))
+        expectUnion(scenario, result)
+        expectNoRepeats(result)
+        expect(toKeys(result.initiator.toFetch)).to.deep.equal(difference(b, a))
+      })
+    }
   }
 
   it('ends even if the reference node includes the end of the window', () => {

@@ -5,44 +5,40 @@ import {
   type FingerprintRange,
   type ItemSetRange,
   type SyncId,
+  type SyncPayload,
   type SyncRange
 } from '../../../base/wire/sync-payload.ts'
 import type { SyncBounds, SyncIndex } from './sync-index.ts'
 
-/** Options that control how a sync session replies to the peer. */
-export interface SyncReplyOptions {
-  /**
-   * The threshold for listing messages individually. If a time range differs from the peer's and
-   * contains at most this many messages, the reply lists them instead of splitting the range.
-   */
-  readonly maxListedItems: number
-  /**
-   * The maximum number of parts to split a range into when its local fingerprint differs from the
-   * peer's. Each part gets its own fingerprint.
-   */
+/** How to reply to a peer. */
+export interface ReplyOptions {
+  /** The most parts into which a range is split if its fingerprints differ. */
   readonly maxParts: number
-  /**
-   * A soft limit on the size of a reply. Once a reply exceeds it, each remaining range is sent as a
-   * single fingerprint and reconciled in the next round.
-   */
-  readonly maxReplyBytes: number
-  /**
-   * The maximum number of differences (messages that only one side has) that a single sync payload
-   * may contain.
-   */
-  readonly maxDifferences: number
-  /** Whether to tell the peer which messages it is missing, so that it can fetch them. */
+  /** Whether to tell the peer which messages it lacks, so that it can fetch them. */
   readonly tellAll: boolean
-  /**
-   * Whether to tell the peer which messages it is missing even when it doesn't expect to be told. A
-   * peer signals that it expects no list in return by setting the `reconciled` flag on its own list
-   * of message ids (its item set).
-   *
-   * This option exists because, since v0.40, logos-delivery accepts a message only if it has first
-   * been told that it is missing that message.
-   */
+  /** Whether to tell it even if it has marked its item set as `reconciled`, and so expects no list in return. */
   readonly tellAgain: boolean
 }
+
+const USUAL_REPLIES: ReplyOptions = { maxParts: 16, tellAll: true, tellAgain: false }
+
+/**
+ * Returns the options for replies to a reference node. That lists up to 100 messages where we would split a range, so smaller parts
+ * save bandwidth. Before v0.40 it has no use for knowing what it lacks. Since then, it accepts only messages that it was told about.
+ */
+export function referenceNodeOptions(layout: SyncPayload['scope']['layout']): ReplyOptions {
+  const mustBeTold = layout === 'spec'
+  return { maxParts: 128, tellAll: mustBeTold, tellAgain: mustBeTold }
+}
+
+/** A differing range with at most this many of our messages is listed instead of split. */
+const MAX_LISTED_ITEMS = 12
+
+/** Once a reply is longer than this, each remaining range gets a single fingerprint and is reconciled in the next round. */
+const MAX_REPLY_BYTES = 1024 * 1024
+
+/** The most messages that only one side has, in one payload. */
+const MAX_DIFFERENCES = 250_000
 
 /**
  * The narrowest range that may have a fingerprint, in nanoseconds. The reference node omits a narrower range from its reply if
@@ -74,10 +70,10 @@ export class Reply {
   /** Messages that we lack. */
   readonly toFetch: SyncId[] = []
   readonly #index: SyncIndex
-  readonly #options: SyncReplyOptions
+  readonly #options: ReplyOptions
   #sizeBytes = 0
 
-  constructor(index: SyncIndex, options: SyncReplyOptions) {
+  constructor(index: SyncIndex, options = USUAL_REPLIES) {
     this.#index = index
     this.#options = options
   }
@@ -104,21 +100,15 @@ export class Reply {
     }
   }
 
-  /** Splits a range into at most `maxParts` parts and sends our fingerprint of each. */
-  addParts(bounds: SyncBounds, maxParts: number): void {
-    this.#sendFingerprints(bounds, splitRange(this.#index, bounds, maxParts))
-  }
-
   #addFingerprint(range: FingerprintRange): void {
     const { count, fingerprint } = this.#index.summarize(range)
-    const { maxListedItems, maxParts } = this.#options
     if (isSame(fingerprint, range.fingerprint)) {
       this.skip(range)
     } else if (this.#canPostpone(range)) {
       this.#sendFingerprints(range)
     } else {
-      const parts = Math.min(maxParts, Math.ceil(Math.sqrt(count)))
-      const cuts = count > maxListedItems ? splitRange(this.#index, range, parts) : []
+      const parts = Math.min(this.#options.maxParts, Math.ceil(Math.sqrt(count)))
+      const cuts = count > MAX_LISTED_ITEMS ? splitRange(this.#index, range, parts) : []
       if (cuts.length > 0) {
         this.#sendFingerprints(range, cuts)
       } else {
@@ -129,7 +119,7 @@ export class Reply {
 
   #addItemSet(range: ItemSetRange): void {
     const { reconciled, upper, upperHash } = range
-    const { maxDifferences, tellAll, tellAgain } = this.#options
+    const { tellAll, tellAgain } = this.#options
     let done = range.lower
     /** Our items at the differing times since the last time without a difference. */
     let list: OpenItemSet | undefined
@@ -142,7 +132,7 @@ export class Reply {
       }
       append(this.toSend, toSend)
       append(this.toFetch, toFetch)
-      assertLimit(this.toSend.length + this.toFetch.length, maxDifferences, 'differences')
+      assertLimit(this.toSend.length + this.toFetch.length, MAX_DIFFERENCES, 'differences')
       const isKnown = reconciled && !(tellAgain && toSend.length > 0)
       if (isKnown || (toFetch.length === 0 && (toSend.length === 0 || !tellAll))) {
         list = undefined
@@ -162,7 +152,7 @@ export class Reply {
 
   /** True if the reply is long enough to leave a range for the next round. Skips do not count, so every round makes progress. */
   #canPostpone({ lower, upper }: SyncBounds): boolean {
-    return this.#sizeBytes > this.#options.maxReplyBytes && upper - lower >= MIN_FINGERPRINT_SPAN
+    return this.#sizeBytes > MAX_REPLY_BYTES && upper - lower >= MIN_FINGERPRINT_SPAN
   }
 
   #sendFingerprints(bounds: SyncBounds, cuts: readonly bigint[] = []): void {
@@ -219,7 +209,7 @@ export function splitRange(
   for (let part = 1; part < maxParts; part++) {
     cutAt(index.timeAt(first + Math.floor(((last + 1 - first) * part) / maxParts)))
   }
-  if (cuts.length === 0 && maxParts > 1) {
+  if (cuts.length === 0) {
     // Nearly all entries share one time at one end of the range. Separate them from the others.
     const time = index.timeAt(index.rank(earliest))
     cutAt(time < latest ? time : latest)

@@ -5,11 +5,10 @@ import {
   type EmptySyncPayload,
   SYNC_PAYLOAD_LIMITS,
   type SyncId,
-  type SyncPayload,
-  type SyncPayloadLimits
+  type SyncPayload
 } from '../../../base/wire/sync-payload.ts'
 import { InvalidArgumentError, ProtocolViolationError } from '../../../errors.ts'
-import { isSettled, MIN_FINGERPRINT_SPAN, Reply, type SyncReplyOptions } from './reply.ts'
+import { isSettled, MIN_FINGERPRINT_SPAN, Reply, type ReplyOptions } from './reply.ts'
 import { type SyncFilter, type SyncIndex, topicMatcher } from './sync-index.ts'
 
 /** A time range from `timeStart` (inclusive) to `timeEnd` (exclusive), in nanoseconds. */
@@ -28,45 +27,9 @@ export interface SyncWindow {
  */
 export type SyncLayout = SyncPayload['scope']['layout']
 
-/** Options and limits for a sync session. */
-export interface SyncSessionOptions extends SyncReplyOptions, SyncPayloadLimits {
-  /**
-   * The number of parts to split the time range into when starting a session. The first payload
-   * contains a fingerprint of each part. A higher number saves a round trip, but wastes bandwidth
-   * if both sides have the same messages.
-   */
-  readonly firstParts: number
-  /** The maximum number of payloads that the peer may send. */
-  readonly maxPayloads: number
-  /** The maximum total size of the payloads that the peer may send. */
-  readonly maxReceivedBytes: number
-}
-
-/** The default options for {@link SyncSession}. */
-export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
-  ...SYNC_PAYLOAD_LIMITS,
-  maxListedItems: 12,
-  maxParts: 16,
-  maxReplyBytes: 1024 * 1024,
-  maxDifferences: 250_000,
-  tellAll: true,
-  tellAgain: false,
-  firstParts: 1,
-  maxPayloads: 100,
-  maxReceivedBytes: 64 * 1024 * 1024
-}
-
-/**
- * Session options tuned for syncing with the reference node (logos-delivery). They differ from the
- * defaults in two ways:
- *
- * - `maxParts` is higher, so time ranges are split into more, smaller parts. This saves bandwidth,
- *   because the reference node lists up to 100 messages individually in cases where this library
- *   would split the range further.
- * - `tellAll` is off. The reference node never fetches messages itself, so there is no point in
- *   telling it which ones it is missing.
- */
-export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
+/** The most payloads that the peer may send in a session, and their total size. */
+const MAX_PAYLOADS = 100
+const MAX_RECEIVED_BYTES = 64 * 1024 * 1024
 
 /** Options for creating a {@link SyncSession}. */
 export interface SyncSessionInit {
@@ -95,7 +58,7 @@ export interface SyncSessionInit {
    * @default 'topics'
    */
   readonly layout?: SyncLayout
-  readonly options?: Partial<SyncSessionOptions>
+  readonly options?: ReplyOptions | undefined
 }
 
 /**
@@ -140,7 +103,7 @@ export interface SyncStep {
  * A single Waku Sync reconciliation session, as either initiator or responder. It performs no I/O:
  * you pass it the peer's payloads and send its replies.
  *
- * A session ends after at most `maxPayloads` payloads. If the peer follows the protocol, the number
+ * A session ends after at most `MAX_PAYLOADS` payloads. If the peer follows the protocol, the number
  * of payloads grows logarithmically with the number of messages.
  *
  * The two sides compare sets of messages by their fingerprint, which is the XOR of the message
@@ -151,7 +114,6 @@ export interface SyncStep {
  */
 export class SyncSession {
   readonly #init: SyncSessionInit
-  readonly #options: SyncSessionOptions
   #scope: SyncPayload['scope'] | undefined
   #bounds: SyncWindow | undefined
   #selected: { readonly key: string; readonly index: SyncIndex } | undefined
@@ -167,7 +129,6 @@ export class SyncSession {
    */
   constructor(init: SyncSessionInit) {
     this.#init = init
-    this.#options = { ...SYNC_SESSION_DEFAULTS, ...init.options }
     if (init.window.timeEnd - init.window.timeStart < MIN_FINGERPRINT_SPAN) {
       throw new InvalidArgumentError('window', `must span at least ${MIN_FINGERPRINT_SPAN} ns`)
     }
@@ -187,9 +148,9 @@ export class SyncSession {
     }
     this.#scope = scope
     this.#bounds = window
-    const reply = this.#createReply(intersect(filter, scope) ?? filter)
-    reply.addParts({ lower: window.timeStart, upper: window.timeEnd }, this.#options.firstParts)
-    return encodeSyncPayload({ scope, ranges: reply.ranges })
+    const bounds = { lower: window.timeStart, upper: window.timeEnd }
+    const { fingerprint } = this.#select(intersect(filter, scope) ?? filter).summarize(bounds)
+    return encodeSyncPayload({ scope, ranges: [{ type: 'fingerprint', ...bounds, fingerprint }] })
   }
 
   /**
@@ -201,12 +162,11 @@ export class SyncSession {
    * `window` if the payload has a range outside the time window set by the initiator's first
    * payload, `empty` if the first payload has no ranges, or `over` if the session has already
    * ended.
-   * @throws a {@link LimitExceededError} if the peer exceeds one of the limits in the session's
-   * options
+   * @throws a {@link LimitExceededError} if the peer sends too much
    */
   process(bytes: Uint8Array): SyncStep {
     this.#count(bytes.length)
-    const payload = decodeSyncPayload(bytes, this.#options, this.#scope?.layout)
+    const payload = decodeSyncPayload(bytes, SYNC_PAYLOAD_LIMITS, this.#scope?.layout)
     if (typeof payload === 'string' || isSettled(payload.ranges)) {
       if (this.#scope === undefined) {
         throw new ProtocolViolationError('empty', 'the first sync payload has no ranges')
@@ -223,7 +183,7 @@ export class SyncSession {
     }
     const scope = this.#begin(payload)
     const { timeStart, timeEnd } = this.#init.window
-    const reply = this.#createReply(common)
+    const reply = new Reply(this.#select(common), this.#init.options)
     for (const range of payload.ranges) {
       if (range.upper <= timeStart || range.lower >= timeEnd) {
         reply.skip(range)
@@ -242,7 +202,6 @@ export class SyncSession {
   }
 
   #count(sizeBytes: number): void {
-    const { maxPayloads, maxReceivedBytes } = this.#options
     if (this.#hasEnded) {
       throw new ProtocolViolationError(
         'over',
@@ -250,8 +209,8 @@ export class SyncSession {
       )
     }
     this.#receivedBytes += sizeBytes
-    assertLimit(++this.#payloads, maxPayloads, 'payloads')
-    assertLimit(this.#receivedBytes, maxReceivedBytes, 'bytes')
+    assertLimit(++this.#payloads, MAX_PAYLOADS, 'payloads')
+    assertLimit(this.#receivedBytes, MAX_RECEIVED_BYTES, 'bytes')
   }
 
   /** Returns the scope for our replies. The first payload of the session determines the bounds for all later ones. */
@@ -268,13 +227,14 @@ export class SyncSession {
     return this.#scope
   }
 
-  #createReply(filter: SyncFilter): Reply {
+  /** Returns our messages on some topics. */
+  #select(filter: SyncFilter): SyncIndex {
     const { timeStart: lower, timeEnd: upper } = this.#bounds ?? this.#init.window
     const key = JSON.stringify([filter.pubsubTopics, filter.contentTopics])
     if (this.#selected?.key !== key) {
       this.#selected = { key, index: this.#init.index.select(filter, { lower, upper }) }
     }
-    return new Reply(this.#selected.index, this.#options)
+    return this.#selected.index
   }
 
   #end(outcome: SyncOutcome, reply?: EmptySyncPayload): SyncStep {
