@@ -11,7 +11,7 @@ import { assertTopic } from '../../base/message/topics.ts'
 import type { ServicePeers, StreamHost } from '../../base/peers/service-peers.ts'
 import { MAX_TRANSFER_BYTES } from '../../base/wire/sync-transfer.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import type { StoreClient } from '../../store/store-client.ts'
+import type { StoreReader } from '../../store/store-reader.ts'
 import type { ArchiveKey } from '../archive/archive.ts'
 import type { Locks } from '../lib/locks.ts'
 
@@ -28,7 +28,7 @@ export interface SyncComponents {
    * The store client for fetching any missing messages that a peer does not transfer itself. If
    * omitted, those messages remain missing.
    */
-  readonly store?: Pick<StoreClient, 'lookup'> | undefined
+  readonly store?: Pick<StoreReader, 'lookup'> | undefined
 }
 
 /** The part of a light node that sync uses. {@link LightNode} implements this interface. */
@@ -163,11 +163,7 @@ export interface SyncPlatform {
   readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
   /** Without locks, every tab syncs. */
   readonly locks: Locks | undefined
-  readonly visibility: PageVisibility | undefined
 }
-
-/** The part of `document` that tells whether the page is visible. */
-type PageVisibility = Pick<Document, 'visibilityState' | 'addEventListener' | 'removeEventListener'>
 
 /** Options with all defaults filled in. */
 export type SyncSettings = SyncPlatform & {
@@ -199,7 +195,6 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     monotonicNow: toMonotonic(platform?.now),
     random: Math.random,
     locks: globalThis.navigator?.locks,
-    visibility: globalThis.document,
     ...platform
   } as SyncSettings
   for (const parameter of ['pubsubTopics', 'contentTopics'] as const) {
