@@ -26,8 +26,7 @@ type Modules =
  * Options for libp2p. The module options are loosely typed, because an app's modules are written
  * for libp2p v2, while the installed types may be for v3.
  */
-export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> &
-  Partial<Record<Modules, unknown>>
+export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> & Partial<Record<Modules, any>> // eslint-disable-line @typescript-eslint/no-explicit-any
 
 /** Options for {@link createLightNode}. */
 export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> &

@@ -3,12 +3,13 @@ import { resolve } from 'node:path'
 import { expect } from 'chai'
 import { ESLint } from 'eslint'
 import ts from 'typescript'
-import { listGuides } from '../../scripts/lib/manual.ts'
 
 /** Lists the doc comments of the built declarations, with the tags that TypeScript 6 finds. */
 function readComments() {
   const comments: { where: string; tags: string[] }[] = []
-  for (const file of globSync(['dist/**/*.d.ts', '*/dist/**/*.d.ts'])) {
+  for (const file of globSync(['dist/**/*.d.ts', '*/dist/**/*.d.ts'], {
+    exclude: ['sdk/dist/original']
+  })) {
     const source = ts.createSourceFile(
       file,
       readFileSync(file, 'utf8'),
@@ -38,7 +39,11 @@ function openEditor(texts: Map<string, string>) {
     getScriptFileNames: () => [...texts.keys()],
     getScriptVersion: () => '1',
     getScriptSnapshot: (name) => ts.ScriptSnapshot.fromString(read(name) ?? ''),
-    getCompilationSettings: () => ({ strict: true, module: ts.ModuleKind.NodeNext, types: [] }),
+    getCompilationSettings: () => ({
+      strict: true,
+      module: ts.ModuleKind.NodeNext,
+      types: ['node']
+    }),
     getDefaultLibFileName: ts.getDefaultLibFilePath
   })
 }
@@ -47,38 +52,32 @@ function toFileName(name: string) {
   return resolve(name).replaceAll('\\', '/')
 }
 
-/** Lists the internal names that the guides' code samples use, including options. */
-function findInternalsInGuides() {
-  const samples = listGuides().flatMap((guide) =>
-    [...readFileSync(guide, 'utf8').matchAll(/^```([jt]sx?)\n([^]*?)^```/gm)].map(
-      ([, type = '', code], index) =>
-        [toFileName(`${guide}.${index}.${type.replace('j', 't')}`), `${code}export {}`] as const
-    )
-  )
-  const globals = toFileName('scripts/lib/doc-samples.d.ts')
-  const texts = new Map([...samples, [globals, readFileSync(globals, 'utf8')]])
-  const program = openEditor(texts).getProgram() as ts.Program
-  const checker = program.getTypeChecker()
-  const findOption = ({ parent: { parent: literal }, text }: ts.Identifier) => {
-    const type = ts.isObjectLiteralExpression(literal) && checker.getContextualType(literal)
-    return type ? type.getNonNullableType().getProperty(text) : undefined
-  }
-  const findSymbol = (node: ts.Identifier) => {
-    const symbol = findOption(node) ?? checker.getSymbolAtLocation(node)
-    return symbol && symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
-  }
+/** Returns a program that imports each entry point of the built packages. */
+function importAll() {
+  const { exports } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const names = Object.keys(exports)
+    .filter((subpath) => subpath !== './package.json')
+    .map((subpath) => subpath.replace('.', 'waku-light'))
+  const code = [...names, 'waku-light-service-node', 'waku-light-rln', 'waku-light-sdk']
+    .map((name, index) => `export * as entry${index} from '${name}'`)
+    .join('\n')
+  return openEditor(new Map([[toFileName('app.mts'), code]])).getProgram() as ts.Program
+}
+
+/** Lists the nodes of our own declarations that pass a test. */
+function findInDeclarations(program: ts.Program, test: (node: ts.Node) => boolean) {
   const found: string[] = []
   const visit = (node: ts.Node): void => {
-    const symbol = ts.isIdentifier(node) ? findSymbol(node) : undefined
-    if (symbol?.getJsDocTags(checker).some(({ name }) => name === 'internal')) {
-      found.push(`${node.getSourceFile().fileName}: ${symbol.name}`)
-    }
+    if (test(node)) found.push(`${node.getSourceFile().fileName}: ${node.parent.getText()}`)
     ts.forEachChild(node, visit)
   }
-  for (const [file] of samples) {
-    program.getSourceFile(file)?.statements.forEach(visit)
-  }
+  listDeclarations(program).forEach(visit)
   return found
+}
+
+function listDeclarations(program: ts.Program) {
+  program.getTypeChecker() // sets the parents of nodes
+  return program.getSourceFiles().filter(({ fileName }) => !fileName.includes('node_modules'))
 }
 
 /** Returns what an editor offers at each `|`. */
@@ -96,8 +95,7 @@ function complete(code: string) {
         {},
         undefined
       )
-      const isStruck = details?.kindModifiers.includes('deprecated')
-      return { name, isStruck, summary: ts.displayPartsToString(details?.documentation) }
+      return { name, summary: ts.displayPartsToString(details?.documentation) }
     })
   )
 }
@@ -109,38 +107,54 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
     expect(comments.filter(({ tags }) => tags.includes('link'))).to.deep.equal([])
   })
 
-  it('marks each internal name as deprecated, once', () => {
-    const internal = readComments().filter(({ tags }) => tags.includes('internal'))
-    const marksOf = (tags: string[]) => tags.filter((tag) => tag === 'deprecated').length
-    expect(internal).to.have.length.above(10)
-    expect(internal.filter(({ tags }) => marksOf(tags) !== 1)).to.deep.equal([])
+  it('has no internal or deprecated name', () => {
+    const isMarked = (tag: string) => tag === 'internal' || tag === 'deprecated'
+    expect(readComments().filter(({ tags }) => tags.some(isMarked))).to.deep.equal([])
   })
 
-  it('marks no name that a code sample in a guide uses', () => {
-    expect(findInternalsInGuides()).to.deep.equal([])
-  }).timeout(120_000)
+  describe('from every entry point', function () {
+    this.timeout(120_000)
+    let program: ts.Program
+    before(() => {
+      program = importAll()
+    })
 
-  it('still offers internal members, but strikes through only them and deprecated ones', () => {
-    const offered = complete(`import { LightPushClient } from 'waku-light'
-      import { createLightNode } from 'waku-light/node'
-      const lightPush = new LightPushClient(await createLightNode({ | }))
-      lightPush.|push({ contentTopic: '', payload: new Uint8Array() }, { | })`)
-    expect(offered.map(({ name }) => name)).to.include.members(['serviceNodes', 'push', 'retry'])
-    expect(offered.filter(({ isStruck }) => isStruck).map(({ name }) => name)).to.have.members([
-      'isKeyGenerated',
-      'pushWithSender',
-      'sender'
-    ])
+    it('compiles without the internal members', () => {
+      const files = listDeclarations(program)
+      const errors = files.flatMap((file) => program.getSemanticDiagnostics(file))
+      const host = ts.createCompilerHost({})
+      expect(files).to.have.length.above(100)
+      expect(ts.formatDiagnostics(errors, host)).to.equal('')
+    })
+
+    it('has no `any`', () => {
+      const isAny = (node: ts.Node) =>
+        node.kind === ts.SyntaxKind.AnyKeyword ||
+        (ts.isIndexedAccessTypeNode(node) &&
+          Boolean(program.getTypeChecker().getTypeFromTypeNode(node).flags & ts.TypeFlags.Any))
+      // The SDK's libp2p modules have to be assignable to and from those of `@waku/sdk`.
+      const found = findInDeclarations(program, isAny)
+      expect(found.filter((place) => !place.endsWith('Record<Modules, any>'))).to.deep.equal([])
+    })
+
+    it('has at most two signatures for each call', () => {
+      const hasMore = (node: ts.Node) => {
+        const name = ts.isFunctionLike(node) && node.name
+        const symbol = name ? program.getTypeChecker().getSymbolAtLocation(name) : undefined
+        return Number(symbol?.declarations?.length) > 2
+      }
+      expect(findInDeclarations(program, hasMore)).to.deep.equal([])
+    })
   })
 
-  it('has a summary for each method of the clients, even if its first overload is hidden', () => {
+  it('has a summary for each method of the clients', () => {
     const offered = complete(`import { LightPushClient, StoreClient } from 'waku-light'
       import { FilterClient } from 'waku-light/filter'
       LightPushClient.prototype.|push
       StoreClient.prototype.|page
       FilterClient.prototype.|subscribe`)
     expect(offered.map(({ name }) => name)).to.include.members(['push', 'follow', 'subscribe'])
-    expect(offered.filter(({ isStruck, summary }) => !isStruck && summary === '')).to.deep.equal([])
+    expect(offered.filter(({ summary }) => summary === '')).to.deep.equal([])
   })
 
   it('is protected by a lint rule against a brace right after a tag', async () => {

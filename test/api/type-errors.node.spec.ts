@@ -30,6 +30,7 @@ const CALLS = [
     `filter.subscribe(criteria, () => {}, { ${codec}typo: 1 })`
   ]),
   'store.page(criteria, wrong)',
+  'lightPush.push({ contentTopic, payload }).then(({ error }) => error?.typo)',
   'store.query({ typo: 1 }, { codec })',
   'filter.subscribe(criteria, ({ data }) => data.typo, { codec })',
   'receiver.subscribe({ contentTopic }, () => {}, { codec, typo: 1 })',

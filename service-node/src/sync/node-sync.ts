@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { IdentifyResult } from '@libp2p/interface'
 import { hasErrorCode } from 'waku-light/errors'
+import type { NodeSyncOptions } from 'waku-light/internal'
 import type { StoreClient } from 'waku-light/store'
 import { createSync, type Sync, type SyncNode, type SyncProgress } from 'waku-light/sync'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
@@ -48,25 +49,24 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
   }
   const maxEntries =
     Math.min(retention.maxCount, MAX_ENTRIES) + (options.applications ? MAX_DROPPED : 0)
-  const sync = await createSync(
-    {
-      node: toSyncNode(init),
-      archive: toSyncArchive(archive, dropped, options, maxEntries),
-      store
-    },
-    {
-      ...(given === true ? undefined : given),
-      pubsubTopics: options.pubsubTopics,
-      maxTransferBytes:
-        options.maxMessageBytes > DEFAULT_OPTIONS.maxMessageBytes
-          ? options.maxMessageBytes + TOPIC_BYTES
-          : undefined,
-      serve: true,
-      serveLookups: false,
-      maxEntries,
-      platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
-    }
-  )
+  const components = {
+    node: toSyncNode(init),
+    archive: toSyncArchive(archive, dropped, options, maxEntries),
+    store
+  }
+  const syncOptions: NodeSyncOptions = {
+    ...(given === true ? undefined : given),
+    pubsubTopics: options.pubsubTopics,
+    maxTransferBytes:
+      options.maxMessageBytes > DEFAULT_OPTIONS.maxMessageBytes
+        ? options.maxMessageBytes + TOPIC_BYTES
+        : undefined,
+    serve: true,
+    serveLookups: false,
+    maxEntries,
+    platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
+  }
+  const sync = await createSync(components, syncOptions)
   sync.onEvent((event) => record(init, event))
   return sync
 }

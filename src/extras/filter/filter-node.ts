@@ -427,7 +427,7 @@ export class FilterNode {
       : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId: response.peerId })
     turn.end(statusCode === 429 ? refusal : undefined)
     if (isAccepted && (type === 'subscribe' || type === 'ping')) {
-      servicePeers.pushHost?.offerStream?.(response.peerId) // A light node from an older copy of the package lacks it.
+      servicePeers.pushHost?.offerStream(response.peerId)
     }
     return refusal
   }

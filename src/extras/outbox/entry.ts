@@ -73,11 +73,7 @@ export interface SentMessage extends PreparedMessage {
   readonly isStored?: boolean | undefined
 }
 
-/**
- * What a message of a channel does to another one.
- *
- * @internal
- */
+/** What a message of a channel does to another one. */
 export interface Relation {
   readonly kind: 'edit' | 'deletion' | 'other'
   /** The id of the other message. */

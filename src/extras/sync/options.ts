@@ -40,8 +40,7 @@ export interface SyncNode {
    * the connected peers that support the protocol.
    */
   readonly servicePeers?:
-    | (Pick<ServicePeers, 'candidates' | 'openStream' | 'maxMessageBytes'> &
-        Partial<Pick<ServicePeers, 'network' | 'request' | 'traceStream'>>)
+    | (Pick<ServicePeers, 'candidates' | 'openStream'> & Partial<ServicePeers>)
     | undefined
   /**
    * Calls a listener when a peer connects or disconnects. If this method is omitted, reconnecting

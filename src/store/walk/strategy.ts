@@ -58,9 +58,9 @@ export class RunningWalk<Page extends MessagePage> {
   readonly deadline: Deadline
   readonly #pages: AsyncGenerator<Page>
 
-  constructor({ begin }: WalkStrategy<Page>, init: WalkInit) {
+  constructor(strategy: WalkStrategy<Page>, init: WalkInit) {
     this.deadline = new Deadline([init.signal])
-    this.#pages = begin({ ...init, signal: this.deadline.signal })
+    this.#pages = strategy.begin({ ...init, signal: this.deadline.signal })
   }
 
   /** Requests the next page; undefined after the last one. You may await it later: a rejection is never unhandled. */

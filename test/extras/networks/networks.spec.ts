@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { assertNetworkConfig } from '../../../src/base/message/index.ts'
+import { assertNetworkConfig } from '../../../src/base/message/topics.ts'
 import { toNetworkConfig } from '../../../src/base/peers/cluster.ts'
 import * as networks from '../../../src/extras/networks/index.ts'
 import { LightPushClient } from '../../../src/light-push/index.ts'
