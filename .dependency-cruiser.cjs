@@ -123,7 +123,8 @@ module.exports = {
           '^src/cli/',
           '^src/(errors|index|.+/index)\\.ts$',
           '^src/base/lib/async/(clock|deadline)\\.ts$',
-          '^src/base/lib/shared-texts\\.ts$',
+          '^src/base/lib/(input|shared-texts|time|to-error)\\.ts$',
+          '^src/base/message/(message|topics)\\.ts$',
           '^src/node/proxy\\.ts$',
           '^src/extras/key-file/key-text\\.ts$'
         ]

@@ -34,7 +34,7 @@ export default {
   treatWarningsAsErrors: true,
   logLevel: 'Warn',
   // types that callers never name
-  intentionallyNotExported: ['ChannelArchive', 'ChannelArchiveInit', 'ErrorByCode'],
+  intentionallyNotExported: ['ChannelArchive', 'ChannelArchiveInit', 'ErrorByCode', 'ProgressOf'],
   validation: { notExported: true, invalidLink: true, rewrittenLink: true, notDocumented: true },
   requiredToBeDocumented: [
     'Class',

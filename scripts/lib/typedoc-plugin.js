@@ -1,7 +1,7 @@
 // Prepares typedoc's model of the API for the website. typedoc-theme.js turns that model into pages.
 import { CommentTag, ReflectionGroup, ReflectionKind } from 'typedoc'
 import { MAIN_NAMES } from './reference-order.js'
-import { SiteRouter, SiteTheme, toOriginal } from './typedoc-theme.js'
+import { SiteRouter, SiteTheme } from './typedoc-theme.js'
 
 /** @import { Application, ContainerReflection, ProjectReflection, Reflection } from 'typedoc' */
 

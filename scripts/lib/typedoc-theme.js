@@ -74,7 +74,7 @@ class SiteContext extends MarkdownThemeContext {
  * @param {Reflection} reflection
  * @returns {Reflection}
  */
-export function toOriginal(reflection) {
+function toOriginal(reflection) {
   return reflection.isReference() ? reflection.getTargetReflectionDeep() : reflection
 }
 

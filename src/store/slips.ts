@@ -32,7 +32,7 @@ export function checkCall(
   assertObject('criteria', criteria, EXAMPLE)
   assertObject('options', options)
   assertKnownKeys(criteria, CRITERIA, 'criteria.', addCure(known, 'options, after the criteria'))
-  const { policy, ...given } = options as { policy?: unknown } // Errors don't list the internal option.
+  const { policy: _, ...given } = options as { policy?: unknown } // Errors don't list the internal option.
   assertKnownKeys(given, known, '', addCure(CRITERIA, 'criteria'))
   return normalizeCriteria(criteria)
 }

@@ -80,10 +80,10 @@ export function encodeSyncPayload(
 /**
  * Decodes a Waku Sync reconciliation payload.
  *
- * There are three wire formats, called layouts (see {@link SyncLayout}), and a payload doesn't
- * state which one it uses. If you omit `layout`, the function detects it from the content by trying
- * `topics`, `spec` and `shards` in turn. Detection works whenever the payload's first range is
- * wider than 2 ns.
+ * There are three wire formats, called layouts: `shards` in logos-delivery before v0.37, `topics`
+ * up to v0.39, and `spec` since v0.40. A payload doesn't state which one it uses. If you omit
+ * `layout`, the function detects it from the content by trying `topics`, `spec` and `shards` in
+ * turn. Detection works whenever the payload's first range is wider than 2 ns.
  *
  * @throws an {@link InvalidMessageError} if the bytes are not valid in any layout
  * @throws a {@link LimitExceededError} if the payload exceeds a limit. Limits are checked before

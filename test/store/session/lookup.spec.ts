@@ -183,7 +183,13 @@ describe('StoreClient.lookup', () => {
   it('rejects invalid hashes before any request', async () => {
     const peers = new FakePeers([])
     const client = new StoreClient(peers)
-    for (const wrong of [[new Uint8Array(31)], ['00'.repeat(31)], ['zz'.repeat(32)], 'text', undefined]) {
+    for (const wrong of [
+      [new Uint8Array(31)],
+      ['00'.repeat(31)],
+      ['zz'.repeat(32)],
+      'text',
+      undefined
+    ]) {
       for (const call of [() => client.lookup(wrong as never), () => client.has(wrong as never)]) {
         expect((await failureOf('ERR_INVALID_ARGUMENT', call)).parameter).to.equal('hashes')
       }
