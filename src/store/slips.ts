@@ -32,8 +32,7 @@ export function checkCall(
   assertObject('criteria', criteria, EXAMPLE)
   assertObject('options', options)
   assertKnownKeys(criteria, CRITERIA, 'criteria.', addCure(known, 'options, after the criteria'))
-  const { policy: _, ...given } = options as { policy?: unknown } // Errors don't list the internal option.
-  assertKnownKeys(given, known, '', addCure(CRITERIA, 'criteria'))
+  assertKnownKeys(options, known, '', addCure(CRITERIA, 'criteria'))
   return normalizeCriteria(criteria)
 }
 

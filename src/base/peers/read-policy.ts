@@ -1,6 +1,9 @@
 import type { ServicePeer } from './service-peers.ts'
 
-/** How the library's own readers steer a call of the store client. It is not for apps. */
+/** The option that holds a {@link ReadPolicy}. A symbol passes through a wrapper's `...options`, but is left out of a clone for a worker. */
+export const POLICY: unique symbol = /* @__PURE__ */ Symbol('policy')
+
+/** How the library's own readers steer a call of the store client. */
 export interface ReadPolicy {
   /** True for the recurring queries of `follow`. */
   readonly isPoll?: boolean

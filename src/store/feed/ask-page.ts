@@ -1,5 +1,6 @@
 import { isUnsupported } from '../../base/lib/verdict.ts'
 import { compareAnchors } from '../../base/message/anchor.ts'
+import { POLICY } from '../../base/peers/read-policy.ts'
 import type { StoreProgress } from '../model/page.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 import type { StoreClient } from '../store-client.ts'
@@ -41,7 +42,7 @@ export async function askPage<T>(
   const mayHaveSkipped = from !== undefined && page.completeness === 'unverifiable'
   if (mayHaveSkipped && (failure === undefined || startsAfter(page, from))) {
     try {
-      page = await store.page(criteria, { ...options, policy: { skipsSpares: true } })
+      page = await store.page(criteria, { ...options, [POLICY]: { skipsSpares: true } })
       failure = undefined
     } catch (error) {
       signal.throwIfAborted()
