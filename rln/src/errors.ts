@@ -7,7 +7,6 @@ export type RlnErrorCode =
   | 'ERR_RLN_KEYSTORE'
   | 'ERR_RLN_PASSWORD'
   | 'ERR_RLN_NOT_A_MEMBER'
-  | 'ERR_RLN_EXPIRED' // Never thrown. Programs that check for it still compile.
   | 'ERR_RLN_WRONG_CHAIN'
   | 'ERR_RLN_RPC'
   | 'ERR_RLN_FILES'
