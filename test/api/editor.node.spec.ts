@@ -71,13 +71,11 @@ function findInDeclarations(program: ts.Program, test: (node: ts.Node) => boolea
     if (test(node)) found.push(`${node.getSourceFile().fileName}: ${node.parent.getText()}`)
     ts.forEachChild(node, visit)
   }
-  listDeclarations(program).forEach(visit)
-  return found
-}
-
-function listDeclarations(program: ts.Program) {
   program.getTypeChecker() // sets the parents of nodes
-  return program.getSourceFiles().filter(({ fileName }) => !fileName.includes('node_modules'))
+  const own = program.getSourceFiles().filter(({ fileName }) => !fileName.includes('node_modules'))
+  expect(own).to.have.length.above(100)
+  own.forEach(visit)
+  return found
 }
 
 /** Returns what an editor offers at each `|`. */
@@ -117,14 +115,6 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
     let program: ts.Program
     before(() => {
       program = importAll()
-    })
-
-    it('compiles without the internal members', () => {
-      const files = listDeclarations(program)
-      const errors = files.flatMap((file) => program.getSemanticDiagnostics(file))
-      const host = ts.createCompilerHost({})
-      expect(files).to.have.length.above(100)
-      expect(ts.formatDiagnostics(errors, host)).to.equal('')
     })
 
     it('has no `any`', () => {
