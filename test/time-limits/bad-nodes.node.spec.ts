@@ -300,6 +300,14 @@ describe('several service nodes, in a simulation', () => {
     expect(world.link.sockets).to.have.length(2)
   })
 
+  it('confirms at a further node without asking again the one that has just lacked the message', async () => {
+    const { world, confirm, setApart } = await start(3)
+    setApart(1, true)
+    expect(await confirm()).to.include({ stored: true })
+    const lookUps = world.network.exchanges.filter(({ service }) => service === 'store')
+    expect(lookUps.map(({ socket }) => socket.node)).to.deep.equal([1, 1, 1, 2]) // The third round is thorough.
+  })
+
   it('confirms through a store that clones its options, as for a worker', async () => {
     const { node, store, run } = await start(2)
     const lightPush = new LightPushClient(node, {

@@ -151,7 +151,7 @@ describe('a link that dies, in a simulation', () => {
       count: () => store.count(criteria, options),
       has: () => store.has([new Uint8Array(32)], options),
       last: () => store.last(criteria, 1, options),
-      push: () => lightPush.push(message, options).then(({ error }) => Promise.reject(error)),
+      push: () => lightPush.push(message, options).then(({ error }) => Promise.reject(error!)),
       subscribe: () => new FilterClient(node).subscribe(criteria, () => {}, options),
       ready: () => node.ready('store', options)
     }

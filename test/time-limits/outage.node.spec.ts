@@ -30,7 +30,7 @@ const push =
   async (setting, node) =>
   async () => {
     const message = { contentTopic: ROOM, payload: setting.payload() }
-    throw (await new LightPushClient(node).push(message, options)).error
+    throw (await new LightPushClient(node).push(message, options)).error!
   }
 
 const clientsOf = (node: LightNode) => ({

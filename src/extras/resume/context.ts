@@ -1,6 +1,5 @@
 import { spanRanges } from '../../base/lib/ranges.ts'
 import type { StoreCriteria } from '../../store/model/criteria.ts'
-import type { WalkOptions } from '../../store/options.ts'
 import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { ClockSkew } from './clock-skew.ts'
 import { NetworkTime } from './network-time.ts'
@@ -50,11 +49,10 @@ export function toBackground(context: StoreContext): StoreContext {
   return {
     ...context,
     store: {
-      queryPages: (criteria: StoreCriteria, options?: WalkOptions) =>
-        store.queryPages(criteria, { ...options, priority }),
+      queryPages: (criteria, options) => store.queryPages(criteria, { ...options, priority }),
       queryHashes: (criteria, options) => store.queryHashes(criteria, { ...options, priority }),
       lookup: (hashes, options) => store.lookup(hashes, { ...options, priority })
-    } as StoreContext['store']
+    }
   }
 }
 

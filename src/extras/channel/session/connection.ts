@@ -320,8 +320,8 @@ export class Connection implements LeaderWork {
     }
     const result = timeoutMs > 0 ? await this.push({ ...message, timestamp }, options) : undefined
     if (result?.status !== 'published') {
-      if (judge(result?.error) === 'login') {
-        throw result?.error
+      if (result?.error && judge(result.error) === 'login') {
+        throw result.error
       }
       throw new ConnectionError(result?.hint ?? 'no node accepted the ephemeral message', {
         cause: result
