@@ -14,7 +14,7 @@ const criteria = { contentTopics: [contentTopic] }
 declare const wrong: { signal: number }
 const codec = json<{ text: string }>()`
 
-/** Each call has one mistake: the word `typo`, or a wrong `signal`. */
+/** Each call has one mistake: the word `typo`, a wrong `signal`, or a codec's factory in place of the codec. */
 const CALLS = [
   "lightPush.push({ contentTopic, data: { typo: 'a' } }, { codec })",
   "lightPush.push({ contentTopic, data: { text: 'a' } }, { codec, typo: 1 })",
@@ -30,6 +30,7 @@ const CALLS = [
     `filter.subscribe(criteria, () => {}, { ${codec}typo: 1 })`
   ]),
   'store.page(criteria, wrong)',
+  "lightPush.push({ contentTopic, data: 'a' }, { codec: json })",
   'lightPush.push({ contentTopic, payload }).then(({ error }) => error?.typo)',
   'store.query({ typo: 1 }, { codec })',
   'filter.subscribe(criteria, ({ data }) => data.typo, { codec })',
@@ -51,7 +52,9 @@ describe('the errors of TypeScript 7', () => {
       const errors = stdout.split(/^(?=\S)/m)
       const unclear = CALLS.filter((_, index) => {
         const error = errors.find((text) => text.includes(`app.ts(${index + 2},`))
-        return !/'typo' does not exist|'signal' are incompatible/.test(error ?? '')
+        return !/'typo' does not exist|'signal' are incompatible|to type 'Pick<Codec/.test(
+          error ?? ''
+        )
       })
       expect([unclear, errors.length], stdout).to.deep.equal([[], CALLS.length])
     } finally {
