@@ -11,24 +11,29 @@ export type PlainRejectedEntry = Omit<RejectedEntry, 'messageHash'> & {
 
 /**
  * A page that {@link StoreClient.queryPages} yields if you pass a codec. `undecodable` and `error`
- * describe the messages that were skipped on this page.
+ * describe the messages that were skipped on this page. If your data is JSON, so is the page, which
+ * therefore lacks the extra fields of the `sources` strategy.
  */
-export type DecodedQueryPage<T = unknown, Page extends MessagePage = MessagePage> = Skipped &
-  Omit<Page, 'messages' | 'rejected'> & {
-    /** The decoded messages, oldest first. The list can be empty although more pages follow. */
-    readonly messages: readonly DecodedMessage<T>[]
-    /** The entries that the store node sent but the client rejected, each with a reason. */
-    readonly rejected: readonly PlainRejectedEntry[]
-  }
+export interface DecodedQueryPage<T = unknown>
+  extends Skipped,
+    Pick<MessagePage, 'position' | 'completeness' | 'peerId' | 'protocol'> {
+  /** The decoded messages, oldest first. The list can be empty although more pages follow. */
+  readonly messages: readonly DecodedMessage<T>[]
+  /** The entries that the store node sent but the client rejected, each with a reason. */
+  readonly rejected: readonly PlainRejectedEntry[]
+}
 
 /** Decodes each page as it is pulled. */
 export async function* decodePages(
   pages: AsyncIterable<MessagePage>,
   decoder: MessageDecoder
 ): AsyncGenerator<DecodedQueryPage> {
-  for await (const page of pages) {
-    const decoded = await decoder.decodeAll(page.messages)
-    yield { ...page, ...decoded, rejected: page.rejected.map(toPlainRejected) }
+  for await (const { messages, rejected, position, completeness, peerId, protocol } of pages) {
+    const decoded = {
+      ...(await decoder.decodeAll(messages)),
+      rejected: rejected.map(toPlainRejected)
+    }
+    yield { ...decoded, position, completeness, peerId, protocol }
   }
 }
 

@@ -15,6 +15,7 @@ import { createKey, createKeyPair, encrypted } from 'waku-light/encryption'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { createReceiver } from 'waku-light/resume'
+import { sources } from 'waku-light/store'
 import { z } from 'zod'
 import { toDecodingListener } from '../../../src/base/decoding/decoding-listener.ts'
 import { collect, failureOf } from '../../helpers/collect.ts'
@@ -122,6 +123,20 @@ describe('the clients with a codec, at a service node', () => {
     const rest = await read(pages[0]!.position)
     expect(rest.flatMap(({ messages }) => dataOf(messages))).to.deep.equal([2, 3])
     expect(rest.at(-1)).to.include({ completeness: 'complete' })
+  })
+
+  it('export plain JSON from nodes whose histories differ', async () => {
+    const empty = await startHistoryNode(0)
+    cleanups.push(() => empty.close())
+    const codec = json<number>()
+    await lightPush.push({ contentTopic, data: 1 }, { codec })
+    await readPage(codec, 1)
+    const both = await createLightNode({ serviceNodes: [server.address, empty.address] })
+    cleanups.push(() => both.close())
+    const options = { codec, strategy: sources(2) }
+    const pages = await collect(new StoreClient(both).queryPages(criteria, options))
+    expect(pages.flatMap(({ messages }) => dataOf(messages))).to.deep.equal([1])
+    expect(JSON.parse(JSON.stringify(pages))).to.deep.equal(pages)
   })
 
   it('look up the hash of a decoded message, and skip junk', async () => {
