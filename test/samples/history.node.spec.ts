@@ -77,7 +77,8 @@ describe('the recipes for reading history', () => {
           getItem: (key: string) => saved.get(key) ?? null,
           setItem: saved.set.bind(saved)
         },
-        render: (message: StoredMessage) => shown.push(toText(message)) === 3 && node.stop()
+        codec: textCodec(),
+        render: (data: string) => shown.push(data) === 3 && node.stop()
       })
     expect(await codeOf(visit())).to.equal('ERR_INCOMPLETE_HISTORY')
     expect(shown.length).to.be.within(3, 19)
