@@ -300,7 +300,7 @@ describe('several service nodes, in a simulation', () => {
     expect(world.link.sockets).to.have.length(2)
   })
 
-  it('confirms at a further node without asking again the one that has just lacked the message', async () => {
+  it('asks another node to confirm, without asking the one that just said no again', async () => {
     const { world, confirm, setApart } = await start(3)
     setApart(1, true)
     expect(await confirm()).to.include({ stored: true })
