@@ -1,9 +1,9 @@
 import type { ServicePeer } from './service-peers.ts'
 
-/**
- * Returns the nodes that the app has listed, in the app's order, without those that lack the service or must not be used. Only the first
- * one that serves a shard can say where its history begins. A spare may have been added later, or keep messages for less time.
- */
+/** History is what the first this many listed nodes of a shard have between them. */
+export const MERGED_NODES = 2
+
+/** Returns the nodes that the app has listed, in the app's order, without those that lack the service or must not be used. */
 export function inListedOrder(peers: readonly ServicePeer[]): ServicePeer[] {
   return peers
     .filter(({ listIndex, lacksService }) => listIndex !== undefined && !lacksService)

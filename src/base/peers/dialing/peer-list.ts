@@ -26,14 +26,19 @@ export class PeerList {
   /** Ids of the nodes that the app has removed, which a search must not add again. */
   readonly #removed = new Set<string>()
   readonly #listeners = new Listeners<void>()
+  readonly #sameHistory: boolean
   #listedCount = 0
 
-  constructor(libp2p: DialingLibp2p, peers: readonly Peer[]) {
+  constructor(libp2p: DialingLibp2p, peers: readonly Peer[], sameHistory = false) {
     this.#libp2p = libp2p
     this.#peers = [...peers]
-    for (const peer of peers) {
-      peer.listIndex = this.#listedCount++
-    }
+    this.#sameHistory = sameHistory
+    peers.forEach((peer) => this.#list(peer))
+  }
+
+  /** Readers need particular nodes only if these have a place in the list. */
+  #list(peer: Peer): void {
+    peer.listIndex ??= this.#sameHistory ? undefined : this.#listedCount++
   }
 
   /** Follows libp2p's events until the signal is aborted. */
@@ -105,7 +110,7 @@ export class PeerList {
   ): Peer {
     const peer = this.usable.find((known) => known.hasId(peerId)) ?? new Peer(peerId, limits)
     peer.source = undefined
-    peer.listIndex ??= this.#listedCount++
+    this.#list(peer)
     if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {
       peer.multiaddrs.push(multiaddr)
     }
