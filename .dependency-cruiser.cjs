@@ -21,6 +21,7 @@ const LAYERS = {
     ['store-reader.ts', 'feed/'],
     ['store-client.ts'],
     ['paging/', 'follow/', 'strategies/', 'versions/'],
+    ['merge/'],
     ['walk/'],
     ['session/'],
     ['model/']
@@ -125,6 +126,7 @@ module.exports = {
           '^src/base/lib/async/(clock|deadline)\\.ts$',
           '^src/base/lib/(input|shared-texts|time|to-error)\\.ts$',
           '^src/base/message/(message|topics)\\.ts$',
+          '^src/base/peers/first-node-error\\.ts$',
           '^src/node/proxy\\.ts$',
           '^src/extras/key-file/key-text\\.ts$'
         ]

@@ -1,7 +1,7 @@
 import type { Service, ServicePeers } from 'waku-light'
 import { ClosedError } from 'waku-light/errors'
 import { FilterClient } from 'waku-light/filter'
-import { createPusher, createStoreReader } from 'waku-light/internal'
+import { createMergingReader, createPusher, listFirst } from 'waku-light/internal'
 import { LIGHT_PUSH_2 } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createReceiver, type Receiver } from 'waku-light/resume'
@@ -22,7 +22,7 @@ export class Session {
   readonly node: LightNode
   readonly lightPush: ReturnType<typeof createPusher>
   readonly legacyPush: ReturnType<typeof createPusher>
-  readonly store: ReturnType<typeof createStoreReader>
+  readonly store: ReturnType<typeof createMergingReader>
   readonly receiver: Receiver
   readonly #settings: Settings
   readonly #closing = new AbortController()
@@ -36,7 +36,7 @@ export class Session {
     this.#settings = settings
     this.lightPush = createPusher(node, { minBackoffMs })
     this.legacyPush = createPusher(node, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
-    this.store = createStoreReader({ servicePeers })
+    this.store = createMergingReader({ servicePeers })
     this.receiver = createReceiver({
       node: {
         servicePeers,
@@ -164,6 +164,7 @@ export class Session {
 /** Puts the nodes with these addresses first. */
 function prefer(peers: ServicePeers, addresses: readonly string[]): ServicePeers {
   const ids = addresses.map((address) => address.split('/p2p/')[1] ?? address)
+  listFirst(ids.flatMap((id) => peers.candidates().find((peer) => peer.hasId?.(id)) ?? []))
   return {
     maxMessageBytes: peers.maxMessageBytes,
     network: peers.network.bind(peers),

@@ -225,7 +225,7 @@ function summarize(
   } else if (unverifiable?.protocol === STORE_QUERY_3.protocol) {
     terminal.warn(
       dropped.size > 0
-        ? 'the history may be incomplete because the primary node (the first one listed that serves the shard) failed'
+        ? 'the history may be incomplete because one of the first two nodes that serve the shard failed'
         : 'the history may be incomplete because the nodes might not serve all of the queried shards'
     )
   } else if (unverifiable !== undefined) {

@@ -1,5 +1,6 @@
 // The declarations leave out `@internal` members. These are the ones that our other packages use.
 
+import type { ServicePeer } from '../base/peers/service-peers.ts'
 import { hasErrorCode } from '../errors.ts'
 import type { SyncOptions, SyncPlatform } from '../extras/sync/options.ts'
 import type { LightNodeOptions } from '../node/light-node.ts'
@@ -17,4 +18,9 @@ export type NodeSyncOptions = SyncOptions & { readonly platform: Partial<SyncPla
 /** Returns what was wrong with bytes that could not be decoded, if the decoder has classified it. */
 export function findDefect(error: unknown): { kind: string; field?: string } | undefined {
   return hasErrorCode(error, 'ERR_INVALID_MESSAGE') ? error.defect : undefined
+}
+
+/** Moves nodes to the top of the app's list, so that reads merge these. */
+export function listFirst(peers: readonly ServicePeer[]): void {
+  peers.forEach((peer, index) => Object.assign(peer, { listIndex: index - peers.length }))
 }

@@ -16,9 +16,10 @@ export { parseAddress } from '../base/peers/model/addresses.ts'
 export { parseTime } from '../cli/times.ts'
 export { createPusher } from '../light-push/pusher.ts'
 export { STORE_DEFAULTS } from '../store/defaults.ts'
-export { createStoreReader } from '../store/store-reader.ts'
+export { createMergingReader } from '../store/store-reader.ts'
 export {
   findDefect,
+  listFirst,
   type NodeSyncOptions,
   type SdkNodeOptions,
   type ShardLookupOptions

@@ -28,6 +28,8 @@ export interface PatienceOptions {
   readonly peer?: ServicePeer | undefined
   /** Tells whether the call can do without the answer. @default it can */
   readonly mayGiveUp?: (() => boolean) | undefined
+  /** How long the request may go without progress, in milliseconds. @default 2500 */
+  readonly patienceMs?: number | undefined
   /** Has to be aborted when the request has ended. */
   readonly signal: AbortSignal
   readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
@@ -41,10 +43,10 @@ export interface PatienceOptions {
  */
 export async function untilOverdue(
   request: Work,
-  { peer, mayGiveUp = () => true, signal, sleep = delay }: PatienceOptions
+  { peer, mayGiveUp = () => true, patienceMs = PATIENCE_MS, signal, sleep = delay }: PatienceOptions
 ): Promise<number> {
   const wasUnresponsive = peer?.isUnresponsive
-  const limitMs = (): number => (wasUnresponsive && peer.isUnresponsive ? BRIEF_MS : PATIENCE_MS)
+  const limitMs = (): number => (wasUnresponsive && peer.isUnresponsive ? BRIEF_MS : patienceMs)
   peer?.recheck?.()
   let silentMs = 0
   while (silentMs < limitMs() || !mayGiveUp()) {

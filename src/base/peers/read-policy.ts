@@ -1,16 +1,32 @@
+import type { PeerFailure } from '../../errors.ts'
 import type { ServicePeer } from './service-peers.ts'
 
 /** The option that holds a {@link ReadPolicy}. A symbol passes through a wrapper's `...options`, but is left out of a clone for a worker. */
 export const POLICY: unique symbol = /* @__PURE__ */ Symbol('policy')
 
+/** The policy of reads that ask what one node has, or that choose their nodes themselves. */
+export const ANY_NODE = { needs: 'any' } as const
+
+/** One of the first two listed nodes of a shard, which a read has gone on without. */
+export interface MissingNode extends PeerFailure {
+  readonly listIndex: number
+  readonly isFirst: boolean
+}
+
 /** How the library's own readers steer a call of the store client. */
 export interface ReadPolicy {
   /** True for the recurring queries of `follow`. */
   readonly isPoll?: boolean
-  /** Takes a spare node's word for where history begins and ends. For reads that ask what one node has. */
-  readonly trustsSpares?: boolean | undefined
-  /** Asks only the first listed node of each shard. For a feed, if a spare node's page may have skipped messages. */
-  readonly skipsSpares?: boolean
+  /**
+   * Which of the first two listed nodes the call needs. By default it reads both, but does not wait long for either.
+   *
+   * - `any`: reads one node, whichever answers.
+   * - `working`: waits for a slow node, and goes on without one that is down.
+   * - `first`: also throws at the end if the first one is down.
+   */
+  readonly needs?: 'any' | 'working' | 'first' | undefined
+  /** Gets each node that the result of `page` lacks. */
+  readonly onMissing?: (node: MissingNode) => void
   /** The node to ask first. Its answers do not change the ranking. */
   readonly firstPeerId?: string | undefined
   /** Chooses the nodes of a look-up with `exceptPeerIds`. It gets those of the shard, including the excepted ones. */

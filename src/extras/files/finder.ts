@@ -1,6 +1,7 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { DERIVED } from '../../base/lib/checks.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
+import { ANY_NODE, POLICY } from '../../base/peers/read-policy.ts'
 import { hasErrorCode, LimitExceededError } from '../../errors.ts'
 import type { StoreProgress } from '../../store/model/page.ts'
 import type { LookupOptions } from '../../store/options.ts'
@@ -120,10 +121,9 @@ export class Finder {
         }
       }
     }
+    const options = { within, peerId, exceptPeerIds: [...lacking], onProgress, [POLICY]: ANY_NODE }
     await flooded.run(({ signal }) =>
-      ask(parts, { signal, within, peerId, exceptPeerIds: [...lacking], onProgress }, (part) =>
-        missing.delete(part)
-      )
+      ask(parts, { ...options, signal }, (part) => missing.delete(part))
     )
     if (missing.size < parts.length) {
       this.#peerId = [...answered].at(-1)

@@ -5,7 +5,7 @@ import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import { isUnsupported, judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { giveUpWhenOverdue, isWorking, worthWaitingFor } from '../../base/peers/patience.ts'
-import { POLICY } from '../../base/peers/read-policy.ts'
+import { ANY_NODE, POLICY } from '../../base/peers/read-policy.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { PresenceStore } from '../options.ts'
@@ -86,7 +86,7 @@ export async function findInStore(
       if (mayGiveUp !== undefined) {
         giveUpWhenOverdue('look-up', request, { peer, mayGiveUp, signal: ended.signal })
       }
-      const own = { [POLICY]: { select, onAnswer } }
+      const own = { [POLICY]: { ...ANY_NODE, select, onAnswer } }
       return store.has(hashes, { within, exceptPeerIds, signal: request.signal, timeoutMs, ...own })
     }).finally(() => ended.abort(null))
     if (has.length < hashes.length) {

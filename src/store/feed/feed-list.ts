@@ -19,16 +19,16 @@ export interface Arrival<T> {
 
 /** A page of a feed. */
 export interface ListPage<T> extends DecodedPage<T> {
-  /** Set if the page may lack messages, because the first listed node could not be asked, or `sources` has dropped one. */
+  /** Set if the page may lack messages, because it was read without a listed node, or `sources` has dropped one. */
   readonly unconfirmed?: Unconfirmed | undefined
 }
 
 /** How to ask for a page again, and whose answer is missing. */
 export interface Unconfirmed {
   readonly before: string | undefined
-  /** The nodes that `sources` has dropped. */
+  /** Unknown for an initial page. */
   readonly dropped?: readonly string[]
-  /** True if that is the only doubt. */
+  /** True if the first listed node is not among them. */
   readonly isOnlyPartial?: boolean | undefined
 }
 

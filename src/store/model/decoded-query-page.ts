@@ -16,7 +16,7 @@ export type PlainRejectedEntry = Omit<RejectedEntry, 'messageHash'> & {
  */
 export interface DecodedQueryPage<T = unknown>
   extends Skipped,
-    Pick<MessagePage, 'position' | 'completeness' | 'peerId' | 'protocol'> {
+    Pick<MessagePage, 'position' | 'completeness' | 'missingPeerIds' | 'peerId' | 'protocol'> {
   /** The decoded messages, oldest first. The list can be empty although more pages follow. */
   readonly messages: readonly DecodedMessage<T>[]
   /** The entries that the store node sent but the client rejected, each with a reason. */
@@ -28,12 +28,13 @@ export async function* decodePages(
   pages: AsyncIterable<MessagePage>,
   decoder: MessageDecoder
 ): AsyncGenerator<DecodedQueryPage> {
-  for await (const { messages, rejected, position, completeness, peerId, protocol } of pages) {
-    const decoded = {
-      ...(await decoder.decodeAll(messages)),
-      rejected: rejected.map(toPlainRejected)
+  for await (const page of pages) {
+    const { position, completeness, missingPeerIds, peerId, protocol } = page
+    yield {
+      ...(await decoder.decodeAll(page.messages)),
+      rejected: page.rejected.map(toPlainRejected),
+      ...definedOnly({ position, completeness, missingPeerIds, peerId, protocol })
     }
-    yield { ...decoded, position, completeness, peerId, protocol }
   }
 }
 

@@ -1,4 +1,5 @@
 import type { StoredMessage } from '../../base/message/message.ts'
+import type { MissingNode } from '../../base/peers/read-policy.ts'
 import type { ProgressEvent } from '../../options.ts'
 import type { Completeness } from './protocol-version.ts'
 
@@ -43,6 +44,13 @@ export interface MessagePage {
   /** Whether the history continues after this page. It is `more` on every page except the last. */
   readonly completeness: Completeness
   /**
+   * The listed nodes whose messages this page may lack, because they failed or were too slow. The
+   * query then ends as `unverifiable`. Absent if the first two nodes of each shard have answered.
+   */
+  readonly missingPeerIds?: readonly string[] | undefined
+  /** The same nodes, with the reasons. @internal */
+  readonly missing?: readonly MissingNode[] | undefined
+  /**
    * Set once it is known that the walk will end as `unverifiable`, unless only messages after its last page are in doubt.
    *
    * @internal
@@ -56,6 +64,13 @@ export interface MessagePage {
   readonly peerId: string
   /** The id of the store protocol that was used to fetch this page. */
   readonly protocol: string
+}
+
+/** Returns the public field for the nodes that a page lacks. */
+export function nameMissing(
+  nodes: readonly MissingNode[] = []
+): Pick<MessagePage, 'missingPeerIds'> {
+  return nodes.length > 0 ? { missingPeerIds: [...new Set(nodes.map(({ peerId }) => peerId))] } : {}
 }
 
 /** Marks a page of a walk that will end as `unverifiable`. */

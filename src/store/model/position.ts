@@ -55,6 +55,17 @@ export interface WalkPosition {
   readonly last?: LastDelivered
   /** Messages after `last` that were delivered too: their names of eight characters, and times that are not before theirs. */
   readonly recent?: ReadonlyMap<string, bigint>
+  readonly gap?: Gap | undefined
+}
+
+/** The part of a walk that was read without some of the listed nodes. */
+export interface Gap {
+  /** The token of the last position before it. */
+  readonly since: string
+  /** Their places in the app's list, since a node that can't be reached may not have told its id. */
+  readonly listIndexes: readonly number[]
+  /** From this time on, a walk that resumes goes back to `since` if one of them answers. */
+  readonly retryAtMs: number
 }
 
 /**
@@ -65,7 +76,8 @@ export function toLastDelivered(
   messages: readonly StoredMessage[],
   version: Pick<StoreProtocol, 'protocol' | 'sortKey'>,
   before: LastDelivered | undefined,
-  forward: boolean
+  forward: boolean,
+  maxHashes = MAX_HASHES_PER_TIMESTAMP
 ): LastDelivered | undefined {
   const final = messages.at(-1)
   if (final === undefined) {
@@ -78,7 +90,7 @@ export function toLastDelivered(
     first === 0 && before?.time === time ? before : { hashes: [] }
   const earlier = carried.hashes ?? carried.beyond ?? []
   const hashes = [...earlier, ...messages.slice(first).map(({ messageHash }) => messageHash)]
-  if (carried.hashes !== undefined && hashes.length <= MAX_HASHES_PER_TIMESTAMP) {
+  if (carried.hashes !== undefined && hashes.length <= maxHashes) {
     return { time, tie, protocol, hashes }
   }
   const sign = forward ? 1 : -1
@@ -110,13 +122,11 @@ export function wasDelivered(
   return (forward ? order <= 0 : order >= 0) || isAmong(last.beyond)
 }
 
-const VERSION = 2
-
 export const SECOND = 1_000_000_000n
 
 /**
  * The JSON in a token. Undefined array elements become null. Version 1 has one `bound` for all requests, and ends before `limit` and
- * `recent`. A word of `recent` is a name, then a time in seconds in base 36.
+ * `recent`. A word of `recent` is a name, then a time in seconds in base 36. Version 3 adds `gap`, and is only written if there is one.
  */
 type TokenContent = readonly [
   version: number,
@@ -144,15 +154,16 @@ type TokenContent = readonly [
         beyond?: Nullable<readonly string[]>
       ]
     | null,
-  recent?: string
+  recent?: string,
+  gap?: readonly [since: string, retryAtMs: number, ...listIndexes: number[]]
 ]
 
 type Nullable<T> = T | null | undefined
 
 /** Encodes a position as an opaque token of URL-safe characters. */
-export function encodePosition({ digest, node, last, recent }: WalkPosition): string {
+export function encodePosition({ digest, node, last, recent, gap }: WalkPosition): string {
   const content: TokenContent = [
-    VERSION,
+    gap ? 3 : 2,
     digest,
     node === undefined
       ? null
@@ -180,9 +191,10 @@ export function encodePosition({ digest, node, last, recent }: WalkPosition): st
     Array.from(
       recent ?? [],
       ([name, time]) => name + ((time + SECOND - 1n) / SECOND).toString(36)
-    ).join(' ')
+    ).join(' '),
+    gap && [gap.since, gap.retryAtMs, ...gap.listIndexes]
   ]
-  return toBase64(encodeText(JSON.stringify(content)))
+  return toBase64(encodeText(JSON.stringify(gap ? content : content.slice(0, -1))))
 }
 
 /**
@@ -216,15 +228,16 @@ export function isPosition(text: string): boolean {
 function parseToken(token: string): WalkPosition | undefined {
   try {
     // Anything that does not have this shape throws below, or its digest differs.
-    const [version, digest, node, last, recent = ''] = JSON.parse(
+    const [version, digest, node, last, recent = '', gap] = JSON.parse(
       toText(fromBase64(unwrap(token)))
     ) as TokenContent
-    return version === 1 || version === VERSION
+    return [1, 2, 3].includes(version)
       ? {
           digest,
           node: node ? toNode(node) : undefined,
           last: last ? toLast(last) : undefined,
-          recent: toRecent(recent)
+          recent: toRecent(recent),
+          ...(gap && { gap: toGap(gap) })
         }
       : undefined
   } catch {
@@ -258,6 +271,10 @@ function toLast([time, tie, protocol, hashes, beyond]: NonNullable<
     hashes: hashes?.map(fromBase64),
     beyond: beyond?.map(fromBase64)
   }
+}
+
+function toGap([since, retryAtMs, ...listIndexes]: NonNullable<TokenContent[5]>): Gap {
+  return { since, retryAtMs, listIndexes }
 }
 
 function toRecent(words: string): WalkPosition['recent'] {

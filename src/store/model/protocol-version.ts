@@ -48,9 +48,8 @@ export interface RawEntry {
  *
  * - The response is indistinguishable from the one that the node sends after an internal error.
  * - The query covers a shard that the responding nodes may not serve.
- * - The page came from a fallback node, which may have a shorter history, and the primary node
- *   hasn't confirmed that there are no more messages. The primary node is the first one in
- *   `serviceNodes` that serves the shard.
+ * - One of the first two nodes in `serviceNodes` that serve the shard has failed or was too slow,
+ *   on this page or an earlier one. See {@link MessagePage.missingPeerIds}.
  */
 export type Completeness = 'more' | 'complete' | 'unverifiable'
 

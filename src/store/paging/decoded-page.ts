@@ -5,6 +5,7 @@ import type { DecodedMessage, Skipped } from '../../base/message/decoded-message
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
 import { type PlainRejectedEntry, toPlainRejected } from '../model/decoded-query-page.ts'
+import { nameMissing } from '../model/page.ts'
 import { placeAt } from '../model/place.ts'
 import {
   type HistoryPage,
@@ -24,7 +25,7 @@ const MAX_SKIPPED_BYTES = 5_000_000
  */
 export interface DecodedPage<T = unknown>
   extends Skipped,
-    Pick<HistoryPage, 'completeness' | 'mayHaveExpired'> {
+    Pick<HistoryPage, 'completeness' | 'missingPeerIds' | 'mayHaveExpired'> {
   /**
    * The decoded messages, oldest first. The page has fewer than `size` messages if it reaches the
    * end of history, or if the client gives up after skipping 1,000 messages (or 5 MB of messages)
@@ -153,6 +154,7 @@ export async function readDecodedPage(
     start,
     end,
     completeness: (pages.find((page) => page.completeness !== 'complete') ?? first).completeness,
+    ...nameMissing(init.missing),
     mayHaveExpired: first.mayHaveExpired,
     rejected: pages.flatMap((page) => page.rejected).map(toPlainRejected),
     ...decoder.skipped

@@ -2,6 +2,7 @@ import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
+import type { MissingNode } from '../../base/peers/read-policy.ts'
 import type { Place } from '../model/place.ts'
 import { MAX_TIME } from '../walk/request.ts'
 
@@ -13,6 +14,8 @@ export interface Run {
   readonly messages: readonly StoredMessage[]
   /** When the first of them was requested, by {@link monotonicNowWithSleep}. */
   readonly askedAtMs: number
+  /** The listed nodes that they were read without. */
+  readonly missing: readonly MissingNode[]
 }
 
 /**

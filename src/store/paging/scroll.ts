@@ -4,7 +4,7 @@ import type { SortKey } from '../../base/message/order.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { Place } from '../model/place.ts'
 import { IN_FLIGHT_BYTES } from '../session/page-size.ts'
-import { KeptMessages } from './kept-messages.ts'
+import { KeptMessages, type Run } from './kept-messages.ts'
 import { countSpare, MAX_SPARE_MESSAGES, ONE_REQUEST_SIZE } from './spare-messages.ts'
 
 /** A reader who keeps going back gets as many further pages as fit into both limits. */
@@ -34,7 +34,7 @@ interface Wanted {
 }
 
 /** What was read for a page. */
-interface Outcome {
+interface Outcome extends Pick<Run, 'missing'> {
   /** Oldest first. */
   readonly messages: readonly StoredMessage[]
   /** The messages after the far end of the page, nearest first. */
@@ -42,7 +42,7 @@ interface Outcome {
   /** Whether all answers had a strict order. */
   readonly isStrict: boolean
   readonly hasRejected: boolean
-  /** Set if the call keeps messages, and `beyond` is older than the page and has no gap. */
+  /** Set if the call keeps messages, and `beyond` is older than the page and lacks nothing but the missing nodes' messages. */
   readonly mayKeep: boolean
 }
 
@@ -77,14 +77,15 @@ export class Scroll {
     return isSameRange && toTopicsKey(criteria) === this.#topics
   }
 
-  /** Returns the kept messages that directly precede a place, newest first. */
-  beginPage(before: Place | undefined): readonly StoredMessage[] {
+  /** Returns the kept messages that directly precede a place. */
+  beginPage(before: Place | undefined): Run | undefined {
     const startMs = monotonicNowWithSleep()
-    const { messages = [], askedAtMs = startMs } = this.#kept.take(before) ?? {}
+    const run = this.#kept.take(before)
+    const { messages = [], askedAtMs = startMs } = run ?? {}
     const keptCount = messages.length
     this.#page = { nowMs: this.#now(), startMs, askedAtMs, keptCount, bytes: 0, readsAhead: false }
     this.#pagesInARow = keptCount > 0 ? this.#pagesInARow + 1 : 0
-    return messages
+    return run
   }
 
   /** Returns how many messages to ask a node for. */
@@ -120,7 +121,7 @@ export class Scroll {
     }
   }
 
-  endPage({ messages, beyond, isStrict, hasRejected, mayKeep }: Outcome): void {
+  endPage({ messages, beyond, isStrict, hasRejected, missing, mayKeep }: Outcome): void {
     const { nowMs, startMs, keptCount, bytes } = this.#page
     const all = [...messages, ...beyond]
     const received = all.length - keptCount
@@ -138,7 +139,7 @@ export class Scroll {
     this.#times = isPredictable ? all.map(({ timestamp = 0n }) => timestamp) : []
     if (isRegular && mayKeep && messages[0] && beyond.length > 0) {
       const askedAtMs = received > 0 ? startMs : this.#page.askedAtMs
-      this.#kept.keep(messages[0], { messages: beyond, askedAtMs })
+      this.#kept.keep(messages[0], { messages: beyond, askedAtMs, missing })
     }
   }
 
@@ -165,7 +166,7 @@ export class Scroll {
     const run = unread[0] && this.#kept.take(unread[0])
     if (run) {
       const messages = [...unread.toReversed(), ...run.messages]
-      this.#kept.keep(oldest, { messages, askedAtMs: this.#page.askedAtMs })
+      this.#kept.keep(oldest, { ...run, messages, askedAtMs: this.#page.askedAtMs })
     }
   }
 }

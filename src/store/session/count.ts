@@ -1,13 +1,20 @@
 import { toHex } from '../../base/lib/bytes.ts'
 import { causeOf, isUnsupported } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
+import { FirstNodeError } from '../../base/peers/first-node-error.ts'
+import type { ReadPolicy } from '../../base/peers/read-policy.ts'
 import { isUnservedError } from '../../base/peers/shards.ts'
 import { hasErrorCode, UnsupportedError } from '../../errors.ts'
 import type { Criteria } from '../model/criteria.ts'
 
+export type ListHashes = (
+  criteria: Criteria,
+  policy?: ReadPolicy
+) => AsyncIterable<Pick<StoredMessage, 'messageHash'>>
+
 /** Counts the matches by their hashes, and stops at `limit`. No other node can continue a list of hashes, so it starts again once. */
 export async function countMatches(
-  list: (criteria: Criteria) => AsyncIterable<Pick<StoredMessage, 'messageHash'>>,
+  list: ListHashes,
   criteria: Criteria,
   limit: number,
   mayRepeat = true
@@ -20,7 +27,7 @@ export async function countMatches(
   // comes last, because one may arrive during the count.
   const subtractEnd = async (): Promise<number> => {
     for await (const { messageHash } of counted.size > 0
-      ? list({ ...criteria, timeStart: timeEnd })
+      ? list({ ...criteria, timeStart: timeEnd }, { needs: 'working' })
       : []) {
       const key = toHex(messageHash)
       atEnd.add(key)
@@ -44,6 +51,9 @@ export async function countMatches(
     }
     return await subtractEnd()
   } catch (error) {
+    if (error instanceof FirstNodeError) {
+      throw error
+    }
     if (mayRepeat && count + atEnd.size > 0 && hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
       return await countMatches(list, criteria, limit, false)
     }

@@ -19,6 +19,11 @@ export class MessageQueue {
     return this.#messages[this.#index - 1]
   }
 
+  /** The messages that have not been taken. */
+  get rest(): readonly StoredMessage[] {
+    return this.#messages.slice(this.#index)
+  }
+
   /** True if the next message is unknown until {@link MessageQueue.fill} is called. */
   get needsPage(): boolean {
     return this.head === undefined && !this.#isLastPage
@@ -29,9 +34,9 @@ export class MessageQueue {
     return this.head === undefined && this.#isLastPage
   }
 
-  /** Replaces the page once all its messages have been taken. */
+  /** Adds the next page, and forgets the messages that were taken. */
   fill(messages: readonly StoredMessage[], isLastPage: boolean): void {
-    this.#messages = messages
+    this.#messages = this.rest.concat(messages)
     this.#index = 0
     this.#isLastPage = isLastPage
   }
@@ -39,6 +44,13 @@ export class MessageQueue {
   /** Removes the next message. */
   take(): void {
     this.#index++
+  }
+
+  /** Removes and returns all messages. */
+  takeAll(): readonly StoredMessage[] {
+    const { rest } = this
+    this.#index = this.#messages.length
+    return rest
   }
 }
 

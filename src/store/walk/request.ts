@@ -41,7 +41,9 @@ export async function* readRequest(
     const pages = rawPipe(
       () => session.pages(query, limit, mayGrow),
       (fetched: AsyncIterable<FetchedPage>) =>
-        !query.includeData && isLongRange(query) ? endWithRange(fetched, session, query) : fetched,
+        !query.includeData && !walk.mayOvershoot && isLongRange(query)
+          ? endWithRange(fetched, session, query)
+          : fetched,
       (fetched: AsyncIterable<FetchedPage>) =>
         verifyPages(
           fetched,
@@ -51,6 +53,7 @@ export async function* readRequest(
             query,
             network,
             onMet: walk.onMet,
+            onSkipped: walk.onSkipped,
             mayWaitForHash: walk.mayWaitForHash
           },
           known

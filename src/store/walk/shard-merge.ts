@@ -50,12 +50,14 @@ export class ShardMerge {
     const isUnverifiable = pages.some(
       (page) => page.isUnverifiable ?? page.completeness === 'unverifiable'
     )
+    const missing = pages.flatMap((page) => page.missing ?? [])
     const end = isUnverifiable ? 'unverifiable' : 'complete'
     const page: ShardPage = {
       messages: forward ? taken : taken.toReversed(),
       rejected,
       completeness: queues.every(({ isDone }) => isDone) ? end : 'more',
       ...(isUnverifiable && { isUnverifiable }),
+      ...(missing.length > 0 && { missing }),
       peerId: pages.find((one) => one.protocol === protocol)?.peerId ?? '',
       protocol
     }

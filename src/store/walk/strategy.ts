@@ -3,6 +3,7 @@ import { ClosedError, InvalidArgumentError } from '../../errors.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { MessagePage } from '../model/page.ts'
 import type { WalkPosition } from '../model/position.ts'
+import type { StoreProtocol } from '../model/protocol-version.ts'
 import type { FailuresInit } from '../session/failover.ts'
 
 /** The dependencies and validated options of a walk through history. */
@@ -12,6 +13,10 @@ export interface WalkInit extends FailuresInit {
   readonly pageLimit: number
   /** False: messages have a hash and nothing else. */
   readonly includeData: boolean
+  /** The versions in which to ask for messages, if a node turns out to be too old to list hashes. */
+  readonly messageProtocols: readonly StoreProtocol[]
+  /** True if a list of hashes may go on past the end of a long time range, which saves up to two requests. */
+  readonly mayOvershoot?: boolean
   /** Where to start. */
   readonly position: WalkPosition
   /** Makes the token for a page or an error. */
@@ -22,6 +27,8 @@ export interface WalkInit extends FailuresInit {
   readonly mayWaitForHash?: boolean
   /** Gets the time of each message that a node is known to have, even if it is not delivered again. */
   readonly onMet?: ((timestamp: bigint) => void) | undefined
+  /** Gets each valid message that is not delivered. `isBeyond` is true for the one that has ended a long time range. */
+  readonly onSkipped?: (messageHash: Uint8Array, isBeyond: boolean) => void
   readonly signal?: AbortSignal
 }
 
@@ -35,6 +42,8 @@ export interface WalkInit extends FailuresInit {
 export interface WalkStrategy<Page extends MessagePage = MessagePage> {
   /** Tells TypeScript the type of the strategy's pages. It is never set. */
   readonly pageType?: Page
+  /** True for `sources(1)`, which look-ups accept too. @internal */
+  readonly needsAnyNode?: true
   /**
    * Checks its arguments at once, and requests nothing until the result is iterated.
    *

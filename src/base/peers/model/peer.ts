@@ -124,6 +124,10 @@ export class PeerService implements Work {
     return this.#peer.listIndex
   }
 
+  set listIndex(index: number | undefined) {
+    this.#peer.listIndex = index
+  }
+
   get lacksService(): boolean {
     const { lastProtocols, listedServices, refusal } = this.#peer
     const services = lastProtocols === undefined ? listedServices : servicesOf(lastProtocols)
@@ -146,6 +150,14 @@ export class PeerService implements Work {
 
   recheck(once?: Probe): void {
     this.silence.recheck(once)
+  }
+
+  probe(): Promise<unknown> {
+    return this.silence.probe()
+  }
+
+  mayOffer(protocols: readonly string[]): boolean {
+    return this.#peer.mayOffer(protocols)
   }
 
   demote(reason: 'silent' | 'lacking'): void {

@@ -51,6 +51,11 @@ export class Silence {
     this.#recurring = { probe, closing }
   }
 
+  /** See {@link ServicePeer.probe}. */
+  async probe(): Promise<unknown> {
+    return await this.#recurring?.probe()
+  }
+
   /** See {@link ServicePeer.recheck}. */
   recheck(once?: Probe): void {
     if (!this.isUnresponsive) {

@@ -1,0 +1,136 @@
+import { judge } from '../../base/lib/verdict.ts'
+import { every, monotonicNow } from '../../base/lib/async/clock.ts'
+import { Deadline } from '../../base/lib/async/deadline.ts'
+import { PATIENCE_MS } from '../../base/lib/async/hedge.ts'
+import { inListedOrder } from '../../base/peers/listed.ts'
+import { BRIEF_MS } from '../../base/peers/patience.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { TimeoutError } from '../../errors.ts'
+import { candidatesOf, type RequestContext } from '../session/session.ts'
+import { GRACE_MS, isBehind, lagOf } from './lag.ts'
+import type { Source } from './source.ts'
+import type { Patience, SourceSet } from './source-set.ts'
+
+/** A node that answers this much later than another one is down. With the checks, that stays just under three seconds. */
+const DOWN_MS = 2_800
+
+/** How often a slow node is checked, in milliseconds. */
+const CHECK_MS = 50
+
+/** How many of the other node's answers a call has to leave time for, after it has given up on a node. */
+const RESERVED_ANSWERS = 4
+
+/** The patience of default reads. Calls that can show doubt go on without a late node, and the others only without one that is down. */
+export const GRACE: Patience = { skips, wait, review }
+
+/** True if a call throws without the first listed node. */
+export function needsFirst(init: RequestContext): boolean {
+  return init.policy?.needs === 'first' && inListedOrder(candidatesOf(init)).length > 1
+}
+
+function skips(peer: ServicePeer, sources: SourceSet): boolean {
+  const { init } = sources
+  if (init.policy?.needs === undefined) {
+    return lagOf(peer).ms >= GRACE_MS || isTooBusy(peer, init)
+  }
+  const isDown = lagOf(peer).ms >= (init.timeoutMs === undefined ? DOWN_MS : Infinity)
+  return isDown && !(needsFirst(init) && sources.isFirst(peer))
+}
+
+async function wait(
+  slow: readonly Source[],
+  sources: SourceSet,
+  signal: AbortSignal | undefined
+): Promise<void> {
+  const { ready, init } = sources
+  const usualMs = findUsualMs(ready)
+  const overdue = Promise.withResolvers<void>()
+  const watches = slow
+    .filter(({ peer }) => !sources.fillsGap(peer, ready))
+    .map((source) => {
+      const silentMs = measureSilence(source, usualMs)
+      const limitMs = chooseLimit(source, sources, Math.max(0, silentMs), signal)
+      return { source, limitMs, silentMs, wasOver: false }
+    })
+  const stopChecking = every(CHECK_MS, () => {
+    for (const watch of watches) {
+      const { source, limitMs } = watch
+      const isBusy = isTooBusy(source.peer, init)
+      watch.silentMs = measureSilence(source, usualMs)
+      // If our own thread was blocked, the answer may be waiting behind the first check.
+      if (watch.wasOver && source.arrival !== undefined) {
+        const reason = isBusy ? 'the node is rate limiting' : 'another node has answered'
+        source.error ??= new TimeoutError('source', Math.ceil(watch.silentMs), reason)
+        source.isLate = true
+        overdue.resolve()
+      }
+      watch.wasOver = isBusy || watch.silentMs >= limitMs
+    }
+  })
+  const arrivals = slow.flatMap(({ arrival }) => arrival ?? [])
+  await Promise.race([overdue.promise, ...arrivals]).finally(stopChecking)
+  for (const { source, silentMs } of watches) {
+    const lag = lagOf(source.peer)
+    lag.ms = source.arrival === undefined ? silentMs : Math.max(lag.ms, silentMs)
+  }
+}
+
+/** Probes the nodes that failed or were left behind, also by a call that was aborted or that found its messages elsewhere. */
+function review({ all }: SourceSet): void {
+  const answered = all.filter(({ page }) => page)
+  const usualMs = findUsualMs(answered)
+  for (const source of answered.length > 0 ? all : []) {
+    const { peer, arrival, failure } = source
+    const isSlow = arrival && !failure && measureSilence(source, usualMs) >= BRIEF_MS
+    const hasFailed = failure && judge(failure.error) === 'later'
+    if ((hasFailed || isSlow) && (!peer.pace?.isLimited || peer.pace.keepsRefusing)) {
+      void lagOf(peer).probe(usualMs)
+    }
+  }
+}
+
+function findUsualMs(answered: readonly Source[]): number {
+  return Math.min(...answered.map(({ answerMs }) => answerMs))
+}
+
+/** True if the call does not wait for a node that says "too many requests". If no other node is better off, it does. */
+function isTooBusy(peer: ServicePeer, init: RequestContext & { timeoutMs?: number }): boolean {
+  const isBrief = init.policy?.needs === undefined
+  const isBusy = isBrief
+    ? Number(peer.retryAfterMs) > 0
+    : peer.pace?.keepsRefusing === true && init.timeoutMs === undefined
+  return isBusy && !inListedOrder(candidatesOf(init)).every(isBehind)
+}
+
+/** Returns for how long a node has been silent since its answer was due. Otherwise, two equally slow nodes would push each other out. */
+function measureSilence({ peer, running, askedAtMs }: Source, usualMs: number): number {
+  const { deadline } = running
+  if (peer.isRedialing || Number(peer.retryAfterMs) > 0) {
+    deadline.allow()
+  }
+  // On a slow link, seconds pass between the frames of a page.
+  const hasBegun = deadline.movedAtMs(-Infinity) > askedAtMs
+  const movedAtMs = deadline.movedAtMs(Infinity) + (hasBegun ? PATIENCE_MS - GRACE_MS : 0)
+  return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs)
+}
+
+/** Returns how long a node may be silent in all. The call keeps enough of its `timeoutMs` to go on without the node. */
+function chooseLimit(
+  { peer }: Source,
+  sources: SourceSet,
+  silentMs: number,
+  signal: AbortSignal | undefined
+): number {
+  const { init, ready } = sources
+  const leftMs = Deadline.timeLeftMs(signal)
+  if (init.policy?.needs === undefined) {
+    return Math.min(GRACE_MS, silentMs + leftMs / 2)
+  }
+  if (init.timeoutMs === undefined) {
+    return lagOf(peer).ms < DOWN_MS ? DOWN_MS : GRACE_MS
+  }
+  const reserveMs = RESERVED_ANSWERS * (findUsualMs(ready) + CHECK_MS)
+  // The limit of `count` covers all of its further pages too.
+  const callMs = sources.isFirst(peer) ? Infinity : Deadline.timeLeftMs(init.signal)
+  return silentMs + Math.min(Math.max(leftMs / 2, leftMs - reserveMs), callMs / 2)
+}

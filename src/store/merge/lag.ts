@@ -1,0 +1,74 @@
+import { monotonicNowWithSleep as now } from '../../base/lib/async/clock.ts'
+import { isRateLimit, judge } from '../../base/lib/verdict.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
+
+/** A node that answers this much later than another one is late, in milliseconds. */
+export const GRACE_MS = 1_000
+
+/** A lag that nothing has confirmed for this long is forgotten, in milliseconds. */
+const TRUSTED_MS = 60_000
+
+/** How much later than the other listed node a node answers. All reads of a light node share it. */
+export class Lag {
+  readonly #peer: ServicePeer
+  #ms = 0
+  #measuredAtMs = -Infinity
+  /** When the answer to the running probe was due. */
+  #dueAtMs = Infinity
+  #probeAtMs = -Infinity
+
+  constructor(peer: ServicePeer) {
+    this.#peer = peer
+  }
+
+  /** Infinity from a failed probe until the node is heard again. */
+  get ms(): number {
+    const isCurrent =
+      this.#ms === Infinity ? this.#peer.isUnresponsive : now() < this.#measuredAtMs + TRUSTED_MS
+    return Math.max(isCurrent ? this.#ms : 0, now() - this.#dueAtMs)
+  }
+
+  set ms(ms: number) {
+    this.#ms = ms
+    this.#measuredAtMs = now()
+  }
+
+  /**
+   * Measures the lag with a small request, since reads don't wait long enough for that. If it fails, the probes for unresponsive nodes
+   * take over.
+   *
+   * @param usualMs - how long the other node takes
+   */
+  async probe(usualMs: number): Promise<void> {
+    const askedAtMs = now()
+    if (askedAtMs < this.#probeAtMs) {
+      return
+    }
+    this.#probeAtMs = Infinity
+    this.#dueAtMs = askedAtMs + usualMs
+    try {
+      await this.#peer.probe?.()
+      this.ms = now() - this.#dueAtMs
+    } catch (error) {
+      this.ms = Infinity
+      if (judge(error) === 'later' && !isRateLimit(error)) {
+        this.#peer.demote?.('silent')
+      }
+    }
+    this.#dueAtMs = Infinity
+    this.#probeAtMs = now() + (now() - askedAtMs) // An overloaded node needs a rest.
+  }
+}
+
+const LAGS = /* @__PURE__ */ new WeakMap<ServicePeer, Lag>()
+
+export function lagOf(peer: ServicePeer): Lag {
+  const lag = LAGS.get(peer) ?? new Lag(peer)
+  LAGS.set(peer, lag)
+  return lag
+}
+
+/** True if a node is late, or has lately refused requests as too many. */
+export function isBehind(peer: ServicePeer): boolean {
+  return lagOf(peer).ms >= GRACE_MS || peer.pace?.isLimited === true
+}

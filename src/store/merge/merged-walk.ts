@@ -1,0 +1,157 @@
+import { messageHash, type StoredMessage } from '../../base/message/message.ts'
+import { compareMessages } from '../../base/message/order.ts'
+import type { MessagePage } from '../model/page.ts'
+import { type LastDelivered, toLastDelivered, wasDelivered } from '../model/position.ts'
+import type { Completeness } from '../model/protocol-version.ts'
+import { findVersion } from '../session/session.ts'
+import { hasTopics, withDoubt } from '../session/shards.ts'
+import { MAX_RECENT_HASHES, RecentHashes } from '../session/verification.ts'
+import { mergeQueues } from '../walk/merge.ts'
+import type { WalkInit } from '../walk/strategy.ts'
+import type { Source } from './source.ts'
+import type { SourceSet } from './source-set.ts'
+
+/** The next messages of several nodes. */
+export interface Merged {
+  readonly page: MessagePage
+  /** The messages that each node lacks, in the direction of the walk. */
+  readonly lacks: ReadonlyMap<Source, readonly StoredMessage[]>
+}
+
+/** Merges the histories of several nodes, for default reads and for `sources`. */
+export class MergedWalk {
+  readonly sources: SourceSet
+  /** The delivered hashes, where order does not tell them: at old nodes, and in lists of hashes. */
+  readonly #seen: RecentHashes
+
+  constructor(sources: SourceSet) {
+    this.sources = sources
+    this.#seen = new RecentHashes(sources.init.includeData ? undefined : Infinity)
+  }
+
+  /** @throws why no node can continue */
+  async next(signal: AbortSignal | undefined): Promise<Merged> {
+    const { sources } = this
+    await sources.fill(signal)
+    const { init, live, all, missing } = sources
+    const { criteria, forward, includeData } = init
+    const hasGap = sources.findUnserved(live).length > 0
+    const lacksShard = hasGap && live.every(({ page }) => page?.isUnverifiable)
+    const wasServed =
+      sources.shards.length > 1 && all.some(({ peer }) => sources.fillsGap(peer, live))
+    if (wasServed && (lacksShard || !hasTopics(criteria))) {
+      throw sources.toError() // All nodes that serve that shard were dropped.
+    }
+    // Readers go by the protocol of a page to learn how much its order says, so it names the weakest.
+    const old = live.find(({ role, page }) => role !== 'lists' && !isStrict(init, page?.protocol))
+    const { peerId, protocol } = (old ?? live[0])?.page as MessagePage
+    const lacks = new Map(live.map((source) => [source, new Array<StoredMessage>()]))
+    const messages = includeData ? this.#merge(lacks, old === undefined) : this.#takeHashes()
+    sources.position = {
+      ...sources.position,
+      last: advance(init, includeData ? messages : [], protocol, sources.position.last)
+    }
+    const page: MessagePage = {
+      messages: forward ? messages : messages.toReversed(),
+      rejected: live.flatMap((source) => source.takeRejected()),
+      position: init.encodePosition(sources.position),
+      completeness: this.#judge(sources.shards.length > 1 && !hasGap),
+      ...(lacksShard && { isUnverifiable: true }),
+      ...(missing.length > 0 && { missing }),
+      peerId,
+      protocol
+    }
+    const asked = all.map(({ peer }) => peer)
+    return { page: withDoubt(page, asked, criteria, sources.network), lacks }
+  }
+
+  #judge(areAllServed: boolean): Completeness {
+    const { live } = this.sources
+    if (!live.every(({ queue }) => queue.isDone)) {
+      return 'more'
+    }
+    const isVerified = live.some(({ page }) => page?.completeness === 'complete')
+    return areAllServed || isVerified ? 'complete' : 'unverifiable'
+  }
+
+  /** Hashes carry no time, so two lists have no common order. */
+  #takeHashes(): StoredMessage[] {
+    return this.sources.live
+      .flatMap(({ queue }) => queue.takeAll())
+      .filter((entry) => this.#seen.add(entry.messageHash))
+  }
+
+  /** Merges messages until a node needs its next page, and notes which nodes lack them. */
+  #merge(lacks: ReadonlyMap<Source, StoredMessage[]>, areAllStrict: boolean): StoredMessage[] {
+    const { init, live, position } = this.sources
+    const { forward, pageLimit } = init
+    const sign = forward ? 1 : -1
+    const compare = (a: StoredMessage, b: StoredMessage): number =>
+      areAllStrict ? compareMessages(a, b) * sign : compareLoosely(a, b, sign)
+    // Among equal timestamps, an old node's copy has to come last.
+    const rank = ({ page }: Source): number => Number(!isStrict(init, page?.protocol))
+    const queues = live.toSorted((a, b) => rank(a) - rank(b)).map(({ queue }) => queue)
+    const messages: StoredMessage[] = []
+    for (const { message, holders } of mergeQueues(queues, compare)) {
+      // A node that was added later may repeat messages that have the timestamp of the last one.
+      const isRepeated = areAllStrict
+        ? position.last !== undefined && wasDelivered(message, message, position.last, forward)
+        : !toCopies(message)
+            .map((copy) => this.#seen.add(copy.messageHash))
+            .at(-1)
+      if (isRepeated) {
+        continue
+      }
+      messages.push(message)
+      for (const [source, lacked] of lacks) {
+        if (!holders.includes(source.queue)) {
+          source.lackedCount++
+          lacked.push(message)
+        }
+      }
+      if (messages.length === pageLimit) {
+        break
+      }
+    }
+    return messages
+  }
+}
+
+/** Moves a position past merged messages. With an old node, only their hashes tell which messages of the last timestamp were delivered. */
+export function advance(
+  init: WalkInit,
+  messages: readonly StoredMessage[],
+  protocol: string,
+  last: LastDelivered | undefined
+): LastDelivered | undefined {
+  const version = { protocol, sortKey: (message: StoredMessage) => message }
+  if (isStrict(init, protocol)) {
+    return toLastDelivered(messages, version, last, init.forward)
+  }
+  const time = messages.findLast(({ timestamp }) => timestamp)?.timestamp
+  const ties = messages.filter(({ timestamp }) => time && timestamp === time).flatMap(toCopies)
+  return toLastDelivered(ties, version, last, init.forward, MAX_RECENT_HASHES)
+}
+
+function isStrict({ messageProtocols }: WalkInit, protocol: string | undefined): boolean {
+  return findVersion(messageProtocols, protocol)?.strictOrder === true
+}
+
+/** Old nodes order equal timestamps in their own way, and file a message without a timestamp anywhere. A copy with `meta` goes first. */
+function compareLoosely(a: StoredMessage, b: StoredMessage, sign: number): number {
+  if (!a.timestamp || !b.timestamp) {
+    return a.timestamp ? 1 : -1
+  }
+  return (
+    Number(a.timestamp - b.timestamp) * sign || Number(!a.meta?.length) - Number(!b.meta?.length)
+  )
+}
+
+/** Returns a message, after the copy that go-waku's old store makes of it by dropping `meta`. */
+function toCopies(message: StoredMessage): StoredMessage[] {
+  if (!message.meta?.length) {
+    return [message]
+  }
+  const hash = messageHash(message.pubsubTopic, { ...message, meta: undefined })
+  return [{ ...message, messageHash: hash }, message]
+}

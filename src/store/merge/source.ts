@@ -1,0 +1,172 @@
+import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { isSame } from '../../base/lib/bytes.ts'
+import { causeOf } from '../../base/lib/verdict.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { hasErrorCode } from '../../errors.ts'
+import type { MessagePage, RejectedEntry } from '../model/page.ts'
+import { toListingVersions } from '../session/look-up.ts'
+import { RecentHashes, toKey } from '../session/verification.ts'
+import { MessageQueue } from '../walk/merge.ts'
+import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
+
+/** The state of one of the store nodes that {@link sources} reads from. */
+export interface SourceState {
+  readonly peerId: string
+  /**
+   * The node's progress. `complete` means that it has sent everything it has. `dropped` means that
+   * it failed, so later pages don't include its messages.
+   */
+  readonly state: 'reading' | 'complete' | 'dropped'
+  /** The number of messages that the query has delivered so far but that this node didn't have. */
+  readonly lackedCount: number
+  /**
+   * The timestamp of the last message that the query had delivered when it started reading from
+   * this store node, for example to replace a node that failed. The node is only asked for messages
+   * from this time onwards, or up to this time in a backward query.
+   *
+   * Undefined if the node was asked for the query's whole time range.
+   */
+  readonly since?: bigint
+  /**
+   * Why and when the node was dropped. `error` is the cause, and `after` is the timestamp of the
+   * last message that the query had delivered by then.
+   */
+  readonly failure?: { readonly error: Error; readonly after?: bigint }
+}
+
+/**
+ * What a node contributes. One that `lists` sends only hashes, and takes their messages from a node that sends them. An `extra` one sends
+ * messages, and was added because all others were silent.
+ */
+export type Role = 'sends' | 'lists' | 'extra'
+
+/** One node, and the page of it that is being merged. */
+export class Source {
+  readonly peer: ServicePeer
+  readonly peerId: string
+  readonly since: bigint | undefined
+  readonly role: Role
+  readonly queue = new MessageQueue()
+  readonly running: RunningWalk<MessagePage>
+  /** The latest page. */
+  page: MessagePage | undefined
+  lackedCount = 0
+  /** When the last page was requested, and how long the last answer took. */
+  askedAtMs = 0
+  answerMs = 0
+  /** Settles when the requested page has arrived or `error` is set; undefined if no page was requested. */
+  arrival: Promise<void> | undefined
+  error: Error | undefined
+  /** True if the node has not failed, but the read has chosen not to wait for it. */
+  isLate = false
+  /** Defined if the node was dropped. */
+  failure: SourceState['failure']
+  readonly #forward: boolean
+  #rejected: readonly RejectedEntry[] = []
+  /** The hashes that it has listed beyond its queue. */
+  readonly #listed: Uint8Array[] = []
+  #hasEnded = false
+  /** The messages that it has sent, but that lie outside the query or were delivered before. */
+  readonly #skipped = new RecentHashes()
+  /** The first of those that lies past the end of the time range. */
+  #beyond: Uint8Array | undefined
+
+  constructor(init: WalkInit, strategy: WalkStrategy, peer: ServicePeer, role: Role) {
+    const { peerId } = peer
+    this.role = role
+    this.peer = peer
+    this.peerId = peerId
+    this.since = init.position.last?.time
+    this.#forward = init.forward
+    const onSkipped = (hash: Uint8Array, isBeyond: boolean): void => {
+      this.#skipped.add(hash)
+      this.#beyond ??= isBeyond ? hash : undefined
+    }
+    const listing = role === 'lists' && {
+      protocols: toListingVersions(init.protocols),
+      includeData: false,
+      mayOvershoot: true,
+      onMet: undefined
+    }
+    this.running = new RunningWalk(strategy, { ...init, ...listing, peerId, onSkipped })
+  }
+
+  get state(): SourceState {
+    const { peerId, queue, lackedCount, since, failure } = this
+    const state = failure !== undefined ? 'dropped' : queue.isDone ? 'complete' : 'reading'
+    return { peerId, state, lackedCount, since, failure }
+  }
+
+  /** The share of the latest page that has yet to be merged. Infinity if no page follows. */
+  get reserve(): number {
+    const count = this.queue.rest.length + this.#listed.length
+    return this.#hasEnded ? Infinity : count / (this.page?.messages.length || 1)
+  }
+
+  /** Requests the next page, unless it is on its way. */
+  requestPage(): void {
+    if (this.arrival === undefined) {
+      this.askedAtMs = monotonicNow()
+      this.arrival = this.running.ask().then(
+        (page) => this.#receive(page as MessagePage),
+        (error: unknown) => {
+          this.error ??= toCause(error)
+        }
+      )
+    }
+  }
+
+  /**
+   * Fills the queue with the messages that it has listed, as far as another node has sent them.
+   *
+   * @returns false if the merge cannot go on, because this node has a message that the other lacks
+   */
+  match(sender: Source): boolean {
+    const sent = sender.queue.rest
+    const unlisted = new Set(sent.map(({ messageHash }) => toKey(messageHash)))
+    let count = 0
+    for (const hash of this.#listed) {
+      if (!unlisted.delete(toKey(hash)) && !sender.#skipped.has(hash)) {
+        break
+      }
+      count++
+    }
+    if (this.#listed.splice(0, count).some((hash) => isSame(hash, sender.#beyond))) {
+      this.#listed.length = 0
+      this.#hasEnded = true
+    }
+    this.queue.fill(
+      sent.filter(({ messageHash }) => !unlisted.has(toKey(messageHash))),
+      this.#hasEnded && this.#listed.length === 0
+    )
+    return !this.queue.needsPage || this.#listed.length === 0
+  }
+
+  /** Returns and clears the rejected entries. */
+  takeRejected(): readonly RejectedEntry[] {
+    const rejected = this.#rejected
+    this.#rejected = []
+    return rejected
+  }
+
+  #receive(page: MessagePage): void {
+    this.arrival = undefined
+    this.answerMs = monotonicNow() - this.askedAtMs
+    this.page = page
+    this.#hasEnded = page.completeness !== 'more'
+    this.#rejected = [...this.#rejected, ...page.rejected]
+    const entries = this.#forward ? page.messages : page.messages.toReversed()
+    if (this.role === 'lists') {
+      this.#listed.push(...entries.map(({ messageHash }) => messageHash))
+    } else {
+      this.queue.fill(entries, this.#hasEnded)
+    }
+  }
+}
+
+/** Why a walk at one node failed. */
+export function toCause(error: unknown): Error {
+  const cause = causeOf(error)
+  const last = hasErrorCode(cause, 'ERR_NO_USABLE_PEER') ? cause.failures.at(-1)?.error : undefined
+  return last ?? (cause instanceof Error ? cause : new Error(String(cause)))
+}
