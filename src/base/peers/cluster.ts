@@ -152,7 +152,7 @@ export class Cluster {
         linkOf(connection).carry(
           deadline,
           () => answer(stream, MAX_METADATA_BYTES, respond, deadline.signal),
-          {}
+          { isInbound: true }
         )
       )
       this.#assertCluster(connection, peer, remote)

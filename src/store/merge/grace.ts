@@ -1,7 +1,6 @@
-import { judge } from '../../base/lib/verdict.ts'
 import { every, monotonicNow } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import { PATIENCE_MS } from '../../base/lib/async/hedge.ts'
+import { judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
@@ -58,13 +57,16 @@ async function wait(
       const isBusy = isTooBusy(source.peer, init)
       watch.silentMs = measureSilence(source, usualMs)
       // If our own thread was blocked, the answer may be waiting behind the first check.
-      if (watch.wasOver && source.arrival !== undefined) {
+      if (watch.wasOver && source.arrival && (isBusy || watch.silentMs >= limitMs)) {
         const reason = isBusy ? 'the node is rate limiting' : 'another node has answered'
         source.error ??= new TimeoutError('source', Math.ceil(watch.silentMs), reason)
         source.isLate = true
         overdue.resolve()
       }
-      watch.wasOver = isBusy || watch.silentMs >= limitMs
+      // Asking a round trip early has the answer in time.
+      const isSending =
+        watch.silentMs >= Math.max(0, limitMs - usualMs) && source.peer.mayBeSending?.()
+      watch.wasOver = isBusy || (watch.silentMs >= limitMs && !isSending)
     }
   })
   const arrivals = slow.flatMap(({ arrival }) => arrival ?? [])
@@ -108,10 +110,7 @@ function measureSilence({ peer, running, askedAtMs }: Source, usualMs: number): 
   if (peer.isRedialing || Number(peer.retryAfterMs) > 0) {
     deadline.allow()
   }
-  // On a slow link, seconds pass between the frames of a page.
-  const hasBegun = deadline.movedAtMs(-Infinity) > askedAtMs
-  const movedAtMs = deadline.movedAtMs(Infinity) + (hasBegun ? PATIENCE_MS - GRACE_MS : 0)
-  return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs)
+  return monotonicNow() - Math.max(askedAtMs + usualMs, deadline.movedAtMs(Infinity))
 }
 
 /** Returns how long a node may be silent in all. The call keeps enough of its `timeoutMs` to go on without the node. */

@@ -276,9 +276,9 @@ export class SourceSet {
     const mayAdd =
       live.length < MAX_HEDGED_NODES && (mode !== 'all' || !live.some(({ page }) => page))
     const patienceMs = mode !== 'all' && live.length === 1 ? GRACE_MS : undefined
-    const adding = mayAdd
-      ? [untilOverdue(waiting, { patienceMs, signal: waiting.signal }).then(() => this.#add(true))]
-      : []
+    const mayGiveUp = (): boolean => !live.some(({ peer }) => peer.mayBeSending?.())
+    const options = { patienceMs, mayGiveUp, signal: waiting.signal }
+    const adding = mayAdd ? [untilOverdue(waiting, options).then(() => this.#add(true))] : []
     const arrivals = live.flatMap(({ arrival }) => arrival ?? [])
     await Promise.race([...arrivals, ...adding]).finally(() => waiting.abort(null))
   }

@@ -119,7 +119,7 @@ export class Source {
   /**
    * Fills the queue with the messages that it has listed, as far as another node has sent them.
    *
-   * @returns false if the merge cannot go on, because this node has a message that the other lacks
+   * @returns false if this node has a message that the other lacks
    */
   match(sender: Source): boolean {
     const sent = sender.queue.rest
@@ -139,7 +139,8 @@ export class Source {
       sent.filter(({ messageHash }) => !unlisted.has(toKey(messageHash))),
       this.#hasEnded && this.#listed.length === 0
     )
-    return !this.queue.needsPage || this.#listed.length === 0
+    const hasHole = this.#listed.some((hash) => unlisted.has(toKey(hash)))
+    return !hasHole && (!this.queue.needsPage || this.#listed.length === 0)
   }
 
   /** Returns and clears the rejected entries. */

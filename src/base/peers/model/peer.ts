@@ -10,6 +10,7 @@ import { monotonicNow, monotonicNowWithSleep } from '../../lib/async/clock.ts'
 import type { Work } from '../../lib/async/deadline.ts'
 import { Pace } from '../limits/pace.ts'
 import { isUsable } from '../transport/connection-hooks.ts'
+import type { Link } from '../transport/link.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
 import { Drops } from './drops.ts'
 import type { ServiceHealth } from './node-event.ts'
@@ -102,6 +103,8 @@ export class PeerService implements Work {
   readonly silence: Silence
   readonly score = new PeerScore(monotonicNowWithSleep)
   health: ServiceHealth | undefined
+  /** Of the latest request. */
+  link: Link | undefined
   readonly #peer: Peer
   readonly #name: string
 
@@ -150,6 +153,10 @@ export class PeerService implements Work {
 
   recheck(once?: Probe): void {
     this.silence.recheck(once)
+  }
+
+  mayBeSending(): boolean {
+    return this.link?.mayBeCarrying() === true
   }
 
   probe(): Promise<unknown> {

@@ -143,7 +143,11 @@ async function exchangeOptimistically(
   request: PeerRequest,
   deadline: Deadline
 ): Promise<PeerResponse> {
-  const onAgreed = (): void => request.onDelivery?.('accepted')
+  const openedAtMs = monotonicNow()
+  const onAgreed = (): void => {
+    linkOf(connection).measureAnswer(openedAtMs)
+    request.onDelivery?.('accepted')
+  }
   for (const protocol of optimistic.sortProtocols(request.protocols)) {
     const { stream, state } = await withTypedErrors(connection, [protocol], deadline.signal, () =>
       optimistic.open(protocol, deadline.signal, onAgreed)
