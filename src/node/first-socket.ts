@@ -1,4 +1,4 @@
-// Chooses the socket that opens before the host exists, and takes the one that the page has opened.
+// Chooses the socket that opens before the host exists, and takes those that the page has opened.
 import { tagOf } from '../base/lib/checks.ts'
 import { splitAddresses } from '../base/peers/model/address-list.ts'
 import {
@@ -13,47 +13,54 @@ import type { LightNodeOptions } from './light-node.ts'
 /** Marks a socket that a light node has taken, even one from another copy of this package. React's Strict Mode passes a socket twice. */
 const TAKEN = /* @__PURE__ */ Symbol.for('waku-light.socket')
 
-/** Where the first dial will go. */
-export interface FirstSocket {
-  readonly url: string
-  /** The app's socket to that URL. The light node has to close it. */
-  readonly given: WebSocket | undefined
-}
+/** Maps the URL of each early socket to the app's socket, or to undefined if we open it. The light node has to close them all. */
+export type FirstSockets = ReadonlyMap<string, WebSocket | undefined>
 
 /**
- * Returns undefined unless the first address is a websocket address that may be dialed. Runs before the other options are checked, so
- * that the app's socket is closed even if one of them is invalid.
+ * Takes the app's sockets, and adds the first address if it is a websocket address that may be dialed. Runs before the other options are
+ * checked, so that the app's sockets are closed even if one of them is invalid.
  *
- * @throws an {@link InvalidArgumentError} if `socket` is not a WebSocket to that address
+ * @throws an {@link InvalidArgumentError} unless `socket` is a WebSocket to the first address, or a list of WebSockets to any addresses
  */
-export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSocket | undefined {
-  const socket = options?.socket ?? undefined
-  if (socket !== undefined && !isSocket(socket)) {
-    throw new InvalidArgumentError('socket', 'must be a WebSocket, such as new WebSocket(url)')
-  }
-  const url = options && findFirstUrl(options)
-  if (url === undefined) {
-    return undefined
-  }
-  if (socket !== undefined && socket.url !== url) {
-    const problem = `must be opened with the URL of the first service node, ${formatAddress(url)}`
+export function claimFirstSockets(options: LightNodeOptions | undefined): FirstSockets {
+  const sockets = [options?.socket].flat().filter((one) => one !== undefined && one !== null)
+  if (!sockets.every(isSocket)) {
+    const problem = 'must be a WebSocket, such as new WebSocket(url), or a list of them'
     throw new InvalidArgumentError('socket', problem)
   }
-  if (socket !== undefined && !(TAKEN in socket)) {
-    Object.defineProperty(socket, TAKEN, { value: true })
-    socket.addEventListener('error', () => {}) // The `ws` package would throw if we close it while it connects.
-    return { url, given: socket.readyState < socket.CLOSING ? socket : undefined }
+  const isList = Array.isArray(options?.socket)
+  const [first, ...others] = findUrls(options ?? {})
+  const urls = isList ? [first, ...others] : [first]
+  const wrong = sockets.find(({ url }) => !urls.includes(url))
+  // An address without a URL may be the one that this socket was meant for.
+  if (wrong !== undefined && !urls.includes(undefined)) {
+    const node = isList ? 'a listed service node' : 'the first service node'
+    const problem = `must be opened with the URL of ${node}, ${urls.map(formatAddress).join(' or ')}`
+    throw new InvalidArgumentError('socket', `${problem}, not ${formatAddress(wrong.url)}`)
   }
-  return { url, given: undefined }
+  const claimed = new Map<string, WebSocket | undefined>()
+  for (const socket of sockets) {
+    if (urls.includes(socket.url) && !(TAKEN in socket)) {
+      Object.defineProperty(socket, TAKEN, { value: true })
+      socket.addEventListener('error', () => {}) // The `ws` package would throw if we close it while it connects.
+      if (socket.readyState < socket.CLOSING) {
+        claimed.get(socket.url)?.close()
+        claimed.set(socket.url, socket)
+      }
+    }
+  }
+  return first === undefined ? claimed : claimed.set(first, claimed.get(first))
 }
 
-function findFirstUrl(options: LightNodeOptions): string | undefined {
-  try {
-    const [first = ''] = [options.serviceNodes ?? []].flat().flatMap(splitAddresses)
-    return toUrl(parseServiceAddress(first, toPolicy(options)).multiaddr)?.href
-  } catch {
-    return undefined // It is a TCP address, or the usual checks will say what is wrong.
-  }
+function findUrls(options: LightNodeOptions): (string | undefined)[] {
+  const addresses = [options.serviceNodes ?? []].flat().flatMap(splitAddresses)
+  return addresses.map((address) => {
+    try {
+      return toUrl(parseServiceAddress(address, toPolicy(options)).multiaddr)?.href
+    } catch {
+      return undefined // It is a TCP address, or the usual checks will say what is wrong.
+    }
+  })
 }
 
 /** Accepts undici's sockets by their tag. Those of the `ws` package have none, and pass if that is the global `WebSocket`. */

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { StoreClient } from 'waku-light'
 import type { LightNode, LightNodeOptions } from 'waku-light/node'
+import { sources } from 'waku-light/store'
 import { parseAddress } from '../../src/base/peers/model/addresses.ts'
 import { hooksOf } from '../../src/base/peers/transport/connection-hooks.ts'
 import { serviceNodes } from '../browser/service-nodes.ts'
@@ -8,10 +9,13 @@ import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { caught } from './helpers/caught.ts'
+import { withHeldTimers } from './helpers/held-timers.ts'
 
 const { WebSocket: Platform } = globalThis
 /** Browsers and Node.js refuse this port without any traffic. */
 const DOWN = 'ws://127.0.0.1:1/'
+/** How long a socket waits for its dial. */
+const UNUSED_MS = 20_000
 
 for (const host of HOST_NAMES) {
   describe(`the first socket, on the host ${host}`, () => {
@@ -154,6 +158,126 @@ for (const host of HOST_NAMES) {
         expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'socket' })
       }
       expect(own).to.deep.equal([])
+    })
+
+    describe('in a list', () => {
+      const createWith = (socket: LightNodeOptions['socket'], options?: LightNodeOptions) =>
+        create({ serviceNodes: [address, spare], socket, ...options })
+      const openBoth = () => Promise.all([openSocket(), openSocket(spare)])
+      const allClose = (sockets: WebSocket[]) =>
+        Promise.all(sockets.map((socket) => reaches(socket, Platform.CLOSED)))
+      const ownUrls = () => own.map(({ url }) => url)
+      async function readBoth(node: LightNode) {
+        const filter = { contentTopics: ['/first-socket/1/a/plain'] }
+        await new StoreClient(node).page(filter, { strategy: sources(2) })
+        await node.dial(spare)
+        expect(node.connectedPeers).to.have.members([idOf(address), idOf(spare)])
+      }
+
+      it('serves each node, in any order, and closes with the light node', async () => {
+        const [first, second] = [await openSocket(), startSocket(spare)]
+        const node = await createWith([second, null, first, undefined])
+        await readBoth(node)
+        expect(own).to.deep.equal([])
+        await node.close()
+        await allClose([first, second])
+      })
+
+      it('is opened early only to the first node, if the app has none that works', async () => {
+        const closed = await openSocket(spare)
+        closed.close()
+        for (const socket of [[], [null], [closed], [await openSocket(spare)]]) {
+          const creating = createWith(socket)
+          expect(ownUrls()).to.deep.equal([urlOf(address)])
+          await (await creating).dial(address)
+          expect(own.splice(0)).to.have.length(1)
+        }
+      })
+
+      it('is replaced if the second node closes it before its dial, or during the handshake', async () => {
+        for (const hasClosed of [true, false]) {
+          const sockets = await openBoth()
+          const node = await createWith(sockets)
+          sockets[1].send(Uint8Array.of(4, 1, 2, 3, 10))
+          if (hasClosed) await reaches(sockets[1], Platform.CLOSED)
+          await readBoth(node)
+          expect(own.splice(0).map(({ url }) => url)).to.deep.equal([urlOf(spare)])
+        }
+      })
+
+      it('is closed if its node is not dialed in time', async () => {
+        await withHeldTimers([UNUSED_MS], async (timers) => {
+          const [first, second] = await openBoth()
+          const node = await createWith([first, second])
+          await node.dial(address)
+          expect(second.readyState).to.equal(Platform.OPEN)
+          timers.expire()
+          await reaches(second, Platform.CLOSED)
+          await readBoth(node)
+          expect(ownUrls()).to.deep.equal([urlOf(spare)])
+        })
+      })
+
+      it('closes with the light node if it was never used, and leaves no timer', async () => {
+        await withHeldTimers([UNUSED_MS], async (timers) => {
+          for (const make of [openSocket, startSocket]) {
+            const second = await make(spare)
+            await (await createWith([second])).close()
+            expect(second.readyState).to.be.at.least(Platform.CLOSING)
+            expect(timers.pending()).to.equal(0)
+          }
+        })
+      })
+
+      it('serves only the first of two light nodes', async () => {
+        const sockets = await openBoth()
+        const [first, second] = await Promise.all([createWith(sockets), createWith(sockets)])
+        await readBoth(first)
+        expect(ownUrls()).to.deep.equal([urlOf(address)])
+        await first.close()
+        await readBoth(second)
+        expect(ownUrls()).to.deep.equal([urlOf(address), urlOf(spare)])
+      })
+
+      it('is closed if a later one leads to the same node', async () => {
+        const [earlier, later] = [await openSocket(), await openSocket()]
+        await read(await create({ socket: [earlier, later, later] }))
+        await reaches(earlier, Platform.CLOSED)
+        expect(own).to.deep.equal([])
+      })
+
+      it('is closed if the light node cannot be created, or `optimisticNegotiation` is off', async () => {
+        for (const options of [
+          { dialTimeoutMs: -1 },
+          { privateKey: { publicKey: {} } as never },
+          { optimisticNegotiation: false }
+        ]) {
+          const sockets = await openBoth()
+          await createWith(sockets, options).catch(() => undefined)
+          await allClose(sockets)
+        }
+      })
+
+      it('is left alone, like the others, if one entry is wrong', async () => {
+        const sockets = await openBoth()
+        const unlisted = await caught(create({ socket: sockets }))
+        expect(unlisted.message).to.include(urlOf(spare)).and.include(urlOf(address))
+        const noSocket = await caught(createWith([...sockets, urlOf(spare) as never]))
+        for (const error of [unlisted, noSocket]) {
+          expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'socket' })
+        }
+        await readBoth(await createWith(sockets))
+        expect(own).to.deep.equal([])
+      })
+
+      it('serves the second node if the first address is refused', async () => {
+        const serviceNodes = [`${urlOf(address)}p2p/16Uiu2`, spare]
+        const sockets = await openBoth()
+        expect(await read(await create({ serviceNodes, socket: sockets }))).to.deep.equal([
+          idOf(spare)
+        ])
+        expect([own, sockets[0].readyState]).to.deep.equal([[], Platform.OPEN])
+      })
     })
   })
 }

@@ -84,7 +84,19 @@ describe('optimistic protocol negotiation', () => {
     expect(proxy.takeTurns()).to.equal(2)
   })
 
-  it('stays optimistic if that socket has died unnoticed [slow]', async () => {
+  it('takes two round trips at each of two nodes with a socket to each', async () => {
+    const start = async () => await behindTurns(await startOddNode({ echoes: [ECHO_PROTOCOL] }))
+    const both = [await start(), await start()]
+    const addresses = both.map(({ address }) => address)
+    const socket = await Promise.all(addresses.map(openSocket))
+    const takeTurns = () => both.map(({ proxy }) => proxy.takeTurns())
+    takeTurns()
+    const node = await startLightNode(addresses, { socket })
+    await Promise.all(node.servicePeers.candidates().map(({ peerId }) => askEcho(node, { peerId })))
+    expect(takeTurns()).to.deep.equal([2, 2])
+  })
+
+  it("stays optimistic if the app's socket has died unnoticed [slow]", async () => {
     const { proxy, address } = await behindTurns(await startOddNode({ echoes: [ECHO_PROTOCOL] }))
     const link = new SlowLink({ kbitPerSecond: 100_000 })
     try {
