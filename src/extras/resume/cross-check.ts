@@ -8,6 +8,7 @@ import {
   type TimeRange
 } from '../../base/lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../base/lib/time.ts'
+import { MERGED_NODES } from '../../base/peers/listed.ts'
 import { compare, toBatches } from './comparing.ts'
 import type { StoreContext } from './context.ts'
 import { needsFilling } from './reading.ts'
@@ -68,12 +69,31 @@ export async function compareUnsettled(
   signal: AbortSignal
 ): Promise<boolean> {
   const parts = scopes.flatMap((scope) => toParts(scope, addRange(scope.unsettled, scope.tail)))
+  const ask = async (request: NodeRequest): Promise<void> => {
+    const owed = `owed ${request.peerId}` as const
+    parts.forEach((part) => part.scope.note(owed, [part]))
+    await compareAll(context, parts, request)
+    parts.forEach((part) => part.scope.forget([part], [owed]))
+  }
   const { isComplete } = await context.nodes.askAll(
-    (request) => compareAll(context, parts, request),
+    ask,
     { isUrgent: () => true, needsFirst: () => scopes.some(({ isWhole }) => isWhole) },
     signal
   )
   return isComplete
+}
+
+/** Compares the ranges that a node has left unanswered. Usually there are none, and no request is made. */
+export async function compareOwed(
+  context: StoreContext,
+  scope: Scope,
+  request: NodeRequest
+): Promise<void> {
+  const [owed, verified] = [`owed ${request.peerId}`, `verified ${request.peerId}`] as const
+  const unverified = subtractRanges(scope.unverified, scope.noted(verified))
+  const ranges = unverified.reduce(addRange, scope.noted(owed))
+  await compareAll(context, toParts(scope, ranges), request)
+  scope.forget(ranges, [owed])
 }
 
 /** Asks again about recent times that rest on one node's word. Store sync may have filled a hole of that node since. */
@@ -147,12 +167,13 @@ async function crossCheck(
       attempt === 'first' || (attempt === 'again' && batch.some(({ scope }) => needsFilling(scope)))
     const needsFirst = (): boolean =>
       attempt === 'first' && batch.some(({ scope }) => scope.isWhole)
-    const { isComplete, isConfirmed } = await nodes.askAll(ask, { isUrgent, needsFirst }, signal)
+    const { isComplete, firstMissing } = await nodes.askAll(ask, { isUrgent, needsFirst }, signal)
     const isDone = isComplete || attempt === 'last'
     const recent = toRecent(context)
-    // One node's word is not enough while it can still get messages from others. Nor is that of spare nodes, however long we wait.
+    // One node's word is not enough while it can still get messages from others. And however long we wait, we need the first listed
+    // node, and for a whole history the second too.
     const verified = (part: Part): readonly TimeRange[] =>
-      isConfirmed
+      firstMissing >= (part.scope.isWhole ? MERGED_NODES : 1)
         ? subtractRanges(valid(part), answers > 1 || goal === 'settled' ? [] : [recent])
         : []
     if (isDone) {

@@ -1,6 +1,6 @@
 import { delay, withSignals } from '../../base/lib/async/deadline.ts'
 import type { TimeRange } from '../../base/lib/ranges.ts'
-import { ClosedError } from '../../errors.ts'
+import { ClosedError, type PeerFailure } from '../../errors.ts'
 import { createContext, type StoreContext } from './context.ts'
 import { FollowedTopic } from './followed-topic.ts'
 import {
@@ -73,6 +73,8 @@ export interface Follower {
   loadOlder(topic: Topic, count: number, signal: AbortSignal): Promise<boolean>
   /** Fetches what any reachable node has now. Returns whether all have answered, and rejects if none has. */
   sync(topic: Topic, signal: AbortSignal): Promise<boolean>
+  /** Follows `sync` and `loadOlder`. See {@link TopicGroup.confirm}. */
+  confirm(topic: Topic, patienceMs: number, signal: AbortSignal): Promise<PeerFailure | undefined>
   /** Subscribes at once if the nodes have forbidden that so far. */
   resubscribe(topic: Topic): void
   /** Compares all topics now. */
@@ -298,6 +300,8 @@ export function createFollower(
       resubscribe(topic) // The app may have logged in since.
       return haveAllAnswered
     },
+    confirm: (topic, patienceMs, signal) =>
+      call(topic, signal, (scope, { group }, ended) => group.confirm(scope, patienceMs, ended)),
     resubscribe,
     wake: () => groups.forEach(({ group }) => group.wake()),
     reload(contentTopic) {

@@ -52,9 +52,10 @@ export interface Part extends TimeRange {
  * - `tail`: like `unverified`, for the time after the newest compared range.
  * - `tried`: unverified, but every node has answered or failed.
  * - `verified` and `settled`, with a peer id: done with that node, which is not asked again while another one keeps failing.
+ * - `owed`, with a peer id: `sync` has asked that node, which has not answered.
  * - A part: what a running comparison may claim when it ends.
  */
-type Note = 'tail' | 'tried' | `${'verified' | 'settled'} ${string}` | Part
+type Note = 'tail' | 'tried' | `${'verified' | 'settled' | 'owed'} ${string}` | Part
 
 /** The name under which the coverage of some topics is saved. */
 export function toScopeName(contentTopics?: readonly string[], pubsubTopic?: string): string {

@@ -1,3 +1,4 @@
+import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { type HedgedAttempt, hedge } from '../../base/lib/async/hedge.ts'
 import {
@@ -7,7 +8,7 @@ import {
   judge,
   REFUSAL_RETRY_MS
 } from '../../base/lib/verdict.ts'
-import { inListedOrder } from '../../base/peers/listed.ts'
+import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
@@ -21,6 +22,8 @@ import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options
 const NODE_TIMEOUT_MS = 600_000
 /** While somebody waits for all nodes, one that answers nothing for this long counts as dead, even if no other has answered. */
 const SILENCE_MS = 10_000
+/** A listed node that stays silent for this long after another has answered counts as down. */
+export const DOWN_MS = 3_000
 
 /** See {@link reportAnswer}. It is a symbol, because a request is passed to the store client as its options. */
 const ON_ANSWER: unique symbol = /* @__PURE__ */ Symbol('answer')
@@ -52,8 +55,8 @@ export interface Waiting {
 export interface Answers {
   /** False if a node has failed that may answer later. */
   readonly isComplete: boolean
-  /** False if that is the first listed node of the shard. */
-  readonly isConfirmed: boolean
+  /** The place of the first such node among the listed ones of the shard, from 0. Infinity if it is not listed. */
+  readonly firstMissing: number
 }
 
 /** Topics that share their requests. */
@@ -222,8 +225,48 @@ export class StoreNodes {
       throw toError(failed.flatMap((peer) => results.get(peer) ?? []))
     }
     // A node may have turned out to be of another cluster.
-    const first = inListedOrder(listed).find((peer) => !isUnfit(peer))
-    return { isComplete: failed.every(isUnfit), isConfirmed: !failed.includes(first) }
+    const fit = inListedOrder(listed).filter((peer) => !isUnfit(peer))
+    const index = fit.findIndex((peer) => failed.includes(peer))
+    return { isComplete: failed.every(isUnfit), firstMissing: index < 0 ? Infinity : index }
+  }
+
+  /**
+   * Asks the listed nodes in their order until two have answered. A node that refuses us or lacks the shard does not count.
+   *
+   * @param patienceMs - how long a connected node may be silent
+   * @returns the failure of the first node, if there are several
+   */
+  async askListed(
+    ask: Ask<unknown>,
+    patienceMs: number,
+    signal: AbortSignal
+  ): Promise<PeerFailure | undefined> {
+    const listed = (await this.#findCandidates(signal))?.listed ?? []
+    const results: (PeerFailure | undefined)[] = []
+    for (const peer of listed.length > 1 ? listed : []) {
+      const watch = (request: Deadline): void => {
+        const startMs = monotonicNow()
+        const mayGiveUp = (): boolean => {
+          const silentMs = monotonicNow() - Math.max(startMs, request.movedAtMs(Infinity))
+          const isConnected = this.#node?.connectedPeers?.includes(peer.peerId)
+          return silentMs >= patienceMs || (silentMs >= DOWN_MS && !isConnected)
+        }
+        giveUpWhenOverdue('synced', request, { peer, mayGiveUp, signal: request.signal })
+      }
+      try {
+        await this.#ask(peer, ask, signal, { watch })
+        results.push(undefined)
+      } catch (error) {
+        const [failure] = toFailures(peer.peerId, toPeerError(error, signal))
+        if (!peer.lacksService && !isUnsupported(error) && judge(error) !== 'login') {
+          results.push(failure)
+        }
+      }
+      if (results.filter((failure) => failure === undefined).length === MERGED_NODES) {
+        break
+      }
+    }
+    return results[0]
   }
 
   #isOnlySlow({ peerId }: ServicePeer): boolean {
@@ -263,9 +306,9 @@ export class StoreNodes {
     { watch, onAnswer }: Hooks
   ): Promise<T> {
     const peerId = peer?.peerId
-    const { monotonicNow } = this.#settings
+    const now = this.#settings.monotonicNow
     const refusal = this.refusals.get(peerId)
-    if (refusal !== undefined && refusal.untilMs > monotonicNow()) {
+    if (refusal !== undefined && refusal.untilMs > now()) {
       throw refusal.error
     }
     const ended = new Deadline([outer])
@@ -282,10 +325,7 @@ export class StoreNodes {
       return await ended.run(({ signal }) => ask({ peerId, signal, [ON_ANSWER]: noteAnswer }))
     } catch (error) {
       if (judge(error) === 'login') {
-        this.refusals.set(peerId, {
-          error: error as Error,
-          untilMs: monotonicNow() + REFUSAL_RETRY_MS
-        })
+        this.refusals.set(peerId, { error: error as Error, untilMs: now() + REFUSAL_RETRY_MS })
         this.#group?.onForbidden?.()
       }
       throw error

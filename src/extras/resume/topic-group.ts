@@ -1,9 +1,10 @@
 import type { Pauses } from '../../base/lib/async/backoff.ts'
 import { Semaphore } from '../../base/lib/async/concurrency.ts'
 import { onOnline } from '../../base/lib/listeners.ts'
+import type { PeerFailure } from '../../errors.ts'
 import { compareTails, type ListedKey, toBatches } from './comparing.ts'
 import { type StoreContext, toBackground } from './context.ts'
-import { compareUnsettled, repeatUnverified, settle, verify } from './cross-check.ts'
+import { compareOwed, compareUnsettled, repeatUnverified, settle, verify } from './cross-check.ts'
 import type { FollowedTopic } from './followed-topic.ts'
 import { createPauses } from './options.ts'
 import { catchUp, fillGaps, needsFilling, readOlder } from './reading.ts'
@@ -99,6 +100,12 @@ export class TopicGroup {
       compareUnsettled(this.#context, scopes, signal)
     ])
     return haveAllAnswered
+  }
+
+  /** Fetches what the first two listed nodes still owe. Returns the failure of the first one. */
+  confirm(scope: Scope, patienceMs: number, signal: AbortSignal): Promise<PeerFailure | undefined> {
+    const context = this.#context
+    return context.nodes.askListed((one) => compareOwed(context, scope, one), patienceMs, signal)
   }
 
   /** Reads the newest page of the scopes that were never read, or waits while the loop does. Returns those scopes. */

@@ -283,7 +283,7 @@ class OpenChannel<T> implements Channel<T> {
     try {
       await withDeadline('synced', options, timeoutMs, (deadline) =>
         withSignals([deadline, this.#closing.signal], (signal) =>
-          this.#history.sync(signal, patienceMs)
+          this.#history.sync(signal, patienceMs, options.timeoutMs !== undefined)
         )
       )
     } catch (error) {

@@ -3,15 +3,18 @@ import { wallNow } from '../../../base/lib/async/clock.ts'
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import {
   type Changing,
+  Deadline,
   delay,
   until,
   withDeadline,
   withSignals
 } from '../../../base/lib/async/deadline.ts'
 import { judge } from '../../../base/lib/verdict.ts'
-import { LimitExceededError } from '../../../errors.ts'
+import { FirstNodeError } from '../../../base/peers/first-node-error.ts'
+import { LimitExceededError, type PeerFailure } from '../../../errors.ts'
 import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import type { FollowerState } from '../../resume/follower.ts'
+import { DOWN_MS } from '../../resume/store-nodes.ts'
 import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
 import { NEEDS } from '../topics.ts'
@@ -89,9 +92,10 @@ export class History<T> {
    * Resolves when the view has what the nodes have now.
    *
    * @param patienceMs - how long requests may fail without any progress
+   * @param hasTimeout - whether the app has set `timeoutMs`, which gives a slow node more time
    */
-  async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
-    const { tabs, topic, connector } = this.#context
+  async sync(signal: AbortSignal, patienceMs: number, hasTimeout: boolean): Promise<void> {
+    const { tabs, topic, connector, settings } = this.#context
     let requests = 0
     const sync: Request = (ended) => {
       // The app may have logged in just now, and only this tab may know the credentials.
@@ -100,6 +104,13 @@ export class History<T> {
     }
     const result = await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
+    const confirm: Request = (ended) => {
+      // Most of `timeoutMs`, so that a dead node does not use it up.
+      const waitMs = hasTimeout ? 0.9 * Deadline.timeLeftMs(signal) : DOWN_MS
+      return tabs.call({ name: 'confirm', topic, waitMs }, ended)
+    }
+    const isWhole = settings.history === 'all' && this.error === undefined
+    const failure = isWhole ? await this.#repeat(confirm, signal, patienceMs) : undefined
     await withSignals([signal], async () => {
       await this.#overlay.noteSynced(result !== false)
       await this.#feed.recount.finish(signal)
@@ -109,6 +120,13 @@ export class History<T> {
     const { error } = this
     if (error !== undefined) {
       throw error
+    }
+    if (failure !== undefined) {
+      throw new FirstNodeError(
+        '',
+        failure as PeerFailure,
+        'catch this error to use what has arrived'
+      )
     }
   }
 

@@ -179,6 +179,8 @@ export class Connection implements LeaderWork {
         return await this.#ask(topic, signal, (one) => one.loadOlder(topic, call.count, signal))
       case 'sync':
         return await this.#sync(call, id, signal)
+      case 'confirm':
+        return await this.#ask(topic, signal, (one) => one.confirm(topic, call.waitMs, signal))
       case 'push':
         await this.#waitForFollower(topic, signal)
         return await this.#push(call, signal)

@@ -32,6 +32,8 @@ export type Call = {
   | { readonly name: 'loadOlder'; readonly count: number }
   /** Results in false if some node has not answered. Only the first request of a call of `synced` can follow a login. */
   | { readonly name: 'sync'; readonly isRepeat?: boolean; readonly tab?: string }
+  /** Waits for the first two listed nodes, unless they are silent for `waitMs`. Results in the failure of the first, if any. */
+  | { readonly name: 'confirm'; readonly waitMs: number }
   /** Reads the outbox again, and ends the attempts of cancelled messages. */
   | { readonly name: 'refresh' }
   /** Results once the leading tab holds and writes nothing of a content topic whose channels are closed. */
