@@ -34,7 +34,9 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
   }
   /** Sends the whole document if a newcomer could not build it from the recent messages. */
   async function sendSnapshot(recent = new Y.Doc()): Promise<void> {
-    await channel.synced()
+    await channel.synced().catch((error) => {
+      if (error.code !== 'ERR_INCOMPLETE_HISTORY') throw error // The other node needs snapshots too.
+    })
     for (const { data, sentAt, status, reason } of channel.messages) {
       if ((!reason || status === 'sending') && Date.now() - sentAt.getTime() < keptMs)
         apply(recent, data)
