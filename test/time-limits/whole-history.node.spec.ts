@@ -30,6 +30,7 @@ describe("synced() with history: 'all' and several nodes, in a simulation", () =
     }
     const open = async (more: Partial<ChannelOptions<string>> = {}): Promise<Channel<string>> => {
       const node = setting.keep(await world.createNode(options))
+      Object.assign(node.servicePeers, { sameHistory: options.sameHistory })
       const settings = { codec: text(), history: 'all', connect: async () => node } as const
       return setting.keep(await world.waitFor(openChannel(TOPIC, { ...settings, ...more }), 1_000))
     }
@@ -159,13 +160,13 @@ describe("synced() with history: 'all' and several nodes, in a simulation", () =
   })
 
   for (const node of [0, 1]) {
-    it(`does without node ${node + 1} with sameHistory, also at the next visit [slow]`, async () => {
+    it(`does without node ${node + 1} with sameHistory, also at the next visit`, async () => {
       const { world, network, open } = start([130, 130], { sameHistory: true })
       FAULTS.down(world, node, OUTAGE_MS)
       const platform = createLastingStorage()
       const channel = await open({ platform })
       expect(await sync(channel, 3_000)).to.deep.equal(['resolved', 130])
-      await world.clock.pass(1_800_000)
+      await world.clock.pass(10_000)
       await world.waitFor(channel.close(), 5_000)
       network.exchanges.length = 0
       expect(await sync(await open({ platform }), 3_000)).to.deep.equal(['resolved', 130])

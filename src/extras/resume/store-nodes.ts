@@ -163,11 +163,15 @@ export class StoreNodes {
 
   /**
    * Asks the best nodes at once. Unless the app has lowered their number, it also asks as many from the top of the app's list, since one
-   * that has failed would never get its rank back.
+   * that has failed would never get its rank back. With `sameHistory`, one node answers for all.
    *
    * @throws a {@link NoUsablePeerError} if all have failed
    */
   async askAll(ask: Ask<unknown>, waiting: Waiting, signal: AbortSignal): Promise<Answers> {
+    if (this.#node?.servicePeers.sameHistory) {
+      await this.askAny(0, ask, signal)
+      return { isComplete: true, firstMissing: Infinity }
+    }
     const { isUrgent, needsFirst } = waiting
     const { sleep, maxNodes } = this.#settings
     const candidates = await this.#findCandidates(signal)
