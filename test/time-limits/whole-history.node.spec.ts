@@ -30,7 +30,6 @@ describe("synced() with history: 'all' and several nodes, in a simulation", () =
     }
     const open = async (more: Partial<ChannelOptions<string>> = {}): Promise<Channel<string>> => {
       const node = setting.keep(await world.createNode(options))
-      Object.assign(node.servicePeers, { sameHistory: options.sameHistory })
       const settings = { codec: text(), history: 'all', connect: async () => node } as const
       return setting.keep(await world.waitFor(openChannel(TOPIC, { ...settings, ...more }), 1_000))
     }

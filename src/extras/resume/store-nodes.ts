@@ -11,10 +11,12 @@ import {
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
+import { POLICY } from '../../base/peers/read-policy.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { countServed, rankByShards } from '../../base/peers/shards.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
 import { hasErrorCode, type PeerFailure, TimeoutError } from '../../errors.ts'
+import { DOWN_MS, lagOf } from '../../store/merge/lag.ts'
 import { type Criteria, toSubQueries } from '../../store/model/criteria.ts'
 import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options.ts'
 
@@ -22,11 +24,12 @@ import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options
 const NODE_TIMEOUT_MS = 600_000
 /** While somebody waits for all nodes, one that answers nothing for this long counts as dead, even if no other has answered. */
 const SILENCE_MS = 10_000
-/** A listed node that stays silent for this long after another has answered counts as down. */
-export const DOWN_MS = 3_000
 
 /** See {@link reportAnswer}. It is a symbol, because a request is passed to the store client as its options. */
 const ON_ANSWER: unique symbol = /* @__PURE__ */ Symbol('answer')
+
+/** If the store client chooses the nodes, it must not throw for want of the first one. */
+const WORKING = { needs: 'working' } as const
 
 /** How to ask a store node. */
 export interface NodeRequest {
@@ -34,6 +37,7 @@ export interface NodeRequest {
   readonly peerId?: string | undefined
   readonly signal: AbortSignal
   readonly [ON_ANSWER]?: () => void
+  readonly [POLICY]?: typeof WORKING
 }
 
 /** What the caller of one request hears about it. */
@@ -253,7 +257,11 @@ export class StoreNodes {
         const mayGiveUp = (): boolean => {
           const silentMs = monotonicNow() - Math.max(startMs, request.movedAtMs(Infinity))
           const isConnected = this.#node?.connectedPeers?.includes(peer.peerId)
-          return silentMs >= patienceMs || (silentMs >= DOWN_MS && !isConnected)
+          const isDown = !isConnected || (lagOf(peer).ms === Infinity && patienceMs <= DOWN_MS)
+          // Only the first node is worth another wait once it is known to be down.
+          return isDown && results.length > 0
+            ? !peer.isRedialing
+            : silentMs >= (isDown ? DOWN_MS : patienceMs)
         }
         giveUpWhenOverdue('synced', request, { peer, mayGiveUp, signal: request.signal })
       }
@@ -264,6 +272,7 @@ export class StoreNodes {
         const [failure] = toFailures(peer.peerId, toPeerError(error, signal))
         if (!peer.lacksService && !isUnsupported(error) && judge(error) !== 'login') {
           results.push(failure)
+          lagOf(peer).ms = Infinity
         }
       }
       if (results.filter((failure) => failure === undefined).length === MERGED_NODES) {
@@ -326,7 +335,9 @@ export class StoreNodes {
     this.#limit(ended, NODE_TIMEOUT_MS)
     watch?.(ended)
     try {
-      return await ended.run(({ signal }) => ask({ peerId, signal, [ON_ANSWER]: noteAnswer }))
+      return await ended.run(({ signal }) =>
+        ask({ peerId, signal, [ON_ANSWER]: noteAnswer, [POLICY]: WORKING })
+      )
     } catch (error) {
       if (judge(error) === 'login') {
         this.refusals.set(peerId, { error: error as Error, untilMs: now() + REFUSAL_RETRY_MS })

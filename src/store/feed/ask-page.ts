@@ -69,8 +69,10 @@ export async function askAgain<T>(
   const asking = new Deadline([signal])
   const ask = (peerId: string): Promise<unknown> =>
     store.last(settings.criteria, 1, { peerId, signal: asking.signal })
-  const answers = dropped.length === 0 ? [true] : dropped.map(ask)
-  const isAnyBack = await asking.run(() => Promise.any(answers)).catch(() => false)
+  const isAnyBack =
+    dropped.length === 0 ||
+    (await asking.run(() => Promise.any(dropped.map(ask))).catch(() => false))
+  asking.close()
   asking.abort()
   return isAnyBack ? await askPage(store, settings, { before }, signal, true) : undefined
 }

@@ -6,12 +6,9 @@ import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { TimeoutError } from '../../errors.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
-import { GRACE_MS, isBehind, lagOf } from './lag.ts'
+import { DOWN_MS, GRACE_MS, isBehind, lagOf } from './lag.ts'
 import type { Source } from './source.ts'
 import type { Patience, SourceSet } from './source-set.ts'
-
-/** A node that answers this much later than another one is down. With the checks, that stays just under three seconds. */
-const DOWN_MS = 2_800
 
 /** How often a slow node is checked, in milliseconds. */
 const CHECK_MS = 50
@@ -47,33 +44,34 @@ async function wait(
   const watches = slow
     .filter(({ peer }) => !sources.fillsGap(peer, ready))
     .map((source) => {
-      const silentMs = measureSilence(source, usualMs)
-      const limitMs = chooseLimit(source, sources, Math.max(0, silentMs), signal)
-      return { source, limitMs, silentMs, wasOver: false }
+      const silentMs = Math.max(0, measureSilence(source, usualMs))
+      const limitMs = chooseLimit(source, sources, silentMs, signal)
+      return { source, limitMs, lagMs: 0, wasOver: false }
     })
   const stopChecking = every(CHECK_MS, () => {
-    for (const watch of watches) {
-      const { source, limitMs } = watch
+    for (const watch of watches.filter(({ source }) => source.arrival)) {
+      const { source, limitMs, wasOver } = watch
+      const silentMs = measureSilence(source, usualMs)
+      // The time on a slow link is not the node's. Asking a round trip early has the answer in time.
+      const isSuspect = silentMs >= Math.max(0, Math.min(limitMs, GRACE_MS) - usualMs)
+      const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
+      watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       const isBusy = isTooBusy(source.peer, init)
-      watch.silentMs = measureSilence(source, usualMs)
+      watch.wasOver = isBusy || watch.lagMs >= limitMs
       // If our own thread was blocked, the answer may be waiting behind the first check.
-      if (watch.wasOver && source.arrival && (isBusy || watch.silentMs >= limitMs)) {
+      if (wasOver && watch.wasOver) {
         const reason = isBusy ? 'the node is rate limiting' : 'another node has answered'
-        source.error ??= new TimeoutError('source', Math.ceil(watch.silentMs), reason)
+        source.error ??= new TimeoutError('source', Math.ceil(limitMs), reason)
         source.isLate = true
         overdue.resolve()
       }
-      // Asking a round trip early has the answer in time.
-      const isSending =
-        watch.silentMs >= Math.max(0, limitMs - usualMs) && source.peer.mayBeSending?.()
-      watch.wasOver = isBusy || (watch.silentMs >= limitMs && !isSending)
     }
   })
   const arrivals = slow.flatMap(({ arrival }) => arrival ?? [])
   await Promise.race([overdue.promise, ...arrivals]).finally(stopChecking)
-  for (const { source, silentMs } of watches) {
+  for (const { source, lagMs } of watches) {
     const lag = lagOf(source.peer)
-    lag.ms = source.arrival === undefined ? silentMs : Math.max(lag.ms, silentMs)
+    lag.ms = source.arrival === undefined ? lagMs : Math.max(lag.ms, lagMs)
   }
 }
 

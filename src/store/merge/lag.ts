@@ -5,6 +5,9 @@ import type { ServicePeer } from '../../base/peers/service-peers.ts'
 /** A node that answers this much later than another one is late, in milliseconds. */
 export const GRACE_MS = 1_000
 
+/** From this lag on it is down. With the time that it takes to notice, that is just under three seconds. */
+export const DOWN_MS = 2_800
+
 /** A lag that nothing has confirmed for this long is forgotten, in milliseconds. */
 const TRUSTED_MS = 60_000
 

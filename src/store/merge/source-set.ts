@@ -276,7 +276,8 @@ export class SourceSet {
     const mayAdd =
       live.length < MAX_HEDGED_NODES && (mode !== 'all' || !live.some(({ page }) => page))
     const patienceMs = mode !== 'all' && live.length === 1 ? GRACE_MS : undefined
-    const mayGiveUp = (): boolean => !live.some(({ peer }) => peer.mayBeSending?.())
+    const mayGiveUp = (): boolean =>
+      !live.some(({ peer, askedAtMs }) => peer.mayBeSending?.(askedAtMs))
     const options = { patienceMs, mayGiveUp, signal: waiting.signal }
     const adding = mayAdd ? [untilOverdue(waiting, options).then(() => this.#add(true))] : []
     const arrivals = live.flatMap(({ arrival }) => arrival ?? [])

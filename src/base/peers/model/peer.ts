@@ -155,8 +155,8 @@ export class PeerService implements Work {
     this.silence.recheck(once)
   }
 
-  mayBeSending(): boolean {
-    return this.link?.mayBeCarrying() === true
+  mayBeSending(requestAtMs: number): boolean {
+    return this.link?.mayBeCarrying(requestAtMs) === true
   }
 
   probe(): Promise<unknown> {
