@@ -58,9 +58,14 @@ export function explainFailure<T>(error: T, failures: readonly PeerFailure[]): T
     return error
   }
   const { message } = createOutageError(failures)
-  return hasErrorCode(error, 'ERR_TIMEOUT')
+  const explained = hasErrorCode(error, 'ERR_TIMEOUT')
     ? new TimeoutError(error.operation, error.timeoutMs, message)
     : new ConnectionError(message, { cause: error })
+  const unreached = UNREACHED.get(error)
+  if (unreached !== undefined) {
+    UNREACHED.set(explained, unreached) // A merge may sum it up with the errors of other nodes.
+  }
+  return explained
 }
 
 function isLinkError(error: unknown): error is ConnectionError | TimeoutError {

@@ -272,7 +272,7 @@ export class StoreNodes {
         const [failure] = toFailures(peer.peerId, toPeerError(error, signal))
         if (!peer.lacksService && !isUnsupported(error) && judge(error) !== 'login') {
           results.push(failure)
-          lagOf(peer).ms = Infinity
+          lagOf(peer).fail(error as Error)
         }
       }
       if (results.filter((failure) => failure === undefined).length === MERGED_NODES) {

@@ -60,7 +60,7 @@ export function trackGap(
     if (saved && mayGoBack) {
       yield* trackGap(read, { ...init, position: decodePosition(saved.since, start.digest) }, now)
     } else if (before && first && needsFirst(init)) {
-      const cure = 'pass strategy: sources(1) to accept any node, read with page() or queryPages()'
+      const cure = 'use page() or queryPages(), pass strategy: sources(1)'
       throw new FirstNodeError(before.position, first, cure)
     }
   })()

@@ -4,7 +4,6 @@ import { judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
-import { TimeoutError } from '../../errors.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
 import { DOWN_MS, GRACE_MS, isBehind, lagOf } from './lag.ts'
 import type { Source } from './source.ts'
@@ -29,8 +28,9 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   if (init.policy?.needs === undefined) {
     return lagOf(peer).ms >= GRACE_MS || isTooBusy(peer, init)
   }
-  const isDown = lagOf(peer).ms >= (init.timeoutMs === undefined ? DOWN_MS : Infinity)
-  return isDown && !(needsFirst(init) && sources.isFirst(peer))
+  const hasTimeout = init.timeoutMs !== undefined
+  const isDown = lagOf(peer).ms >= (hasTimeout ? Infinity : DOWN_MS)
+  return isDown && !((hasTimeout || needsFirst(init)) && sources.isFirst(peer))
 }
 
 async function wait(
@@ -56,12 +56,10 @@ async function wait(
       const isSuspect = silentMs >= Math.max(0, Math.min(limitMs, GRACE_MS) - usualMs)
       const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
-      const isBusy = isTooBusy(source.peer, init)
-      watch.wasOver = isBusy || watch.lagMs >= limitMs
+      watch.wasOver = watch.lagMs >= limitMs || isTooBusy(source.peer, init)
       // If our own thread was blocked, the answer may be waiting behind the first check.
       if (wasOver && watch.wasOver) {
-        const reason = isBusy ? 'the node is rate limiting' : 'another node has answered'
-        source.error ??= new TimeoutError('source', Math.ceil(limitMs), reason)
+        source.error ??= lagOf(source.peer).toError(limitMs)
         source.isLate = true
         overdue.resolve()
       }
@@ -80,11 +78,18 @@ function review({ all }: SourceSet): void {
   const answered = all.filter(({ page }) => page)
   const usualMs = findUsualMs(answered)
   for (const source of answered.length > 0 ? all : []) {
-    const { peer, arrival, failure } = source
-    const isSlow = arrival && !failure && measureSilence(source, usualMs) >= BRIEF_MS
+    const { peer, arrival, failure, isLate } = source
+    const lag = lagOf(peer)
+    const silentMs = arrival && !failure ? measureSilence(source, usualMs) : 0
     const hasFailed = failure && judge(failure.error) === 'later'
-    if ((hasFailed || isSlow) && (!peer.pace?.isLimited || peer.pace.keepsRefusing)) {
-      void lagOf(peer).probe(usualMs)
+    if (hasFailed && !isLate) {
+      lag.fail(failure.error)
+    } else if (silentMs > lag.ms) {
+      lag.ms = silentMs
+    }
+    const mayProbe = !peer.pace?.isLimited || peer.pace.keepsRefusing
+    if ((hasFailed || silentMs >= BRIEF_MS) && mayProbe) {
+      void lag.probe(usualMs)
     }
   }
 }

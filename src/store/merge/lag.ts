@@ -1,6 +1,7 @@
 import { monotonicNowWithSleep as now } from '../../base/lib/async/clock.ts'
 import { isRateLimit, judge } from '../../base/lib/verdict.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { TimeoutError } from '../../errors.ts'
 
 /** A node that answers this much later than another one is late, in milliseconds. */
 export const GRACE_MS = 1_000
@@ -16,6 +17,7 @@ export class Lag {
   readonly #peer: ServicePeer
   #ms = 0
   #measuredAtMs = -Infinity
+  #error: Error | undefined
   /** When the answer to the running probe was due. */
   #dueAtMs = Infinity
   #probeAtMs = -Infinity
@@ -36,6 +38,18 @@ export class Lag {
     this.#measuredAtMs = now()
   }
 
+  /** Counts the node as down. */
+  fail(error: Error): void {
+    this.ms = Infinity
+    this.#error = error
+  }
+
+  /** Says why a read goes on without the node, after it has waited this long. */
+  toError(waitedMs: number): Error {
+    const error = this.ms === Infinity ? this.#error : undefined
+    return error ?? new TimeoutError('store query', Math.ceil(waitedMs), 'another node was quicker')
+  }
+
   /**
    * Measures the lag with a small request, since reads don't wait long enough for that. If it fails, the probes for unresponsive nodes
    * take over.
@@ -53,7 +67,7 @@ export class Lag {
       await this.#peer.probe?.()
       this.ms = now() - this.#dueAtMs
     } catch (error) {
-      this.ms = Infinity
+      this.fail(error as Error)
       if (judge(error) === 'later' && !isRateLimit(error)) {
         this.#peer.demote?.('silent')
       }

@@ -55,7 +55,7 @@ async function* findAll(
       if (found.length === 0) {
         const first = sources.missing.find(({ isFirst }) => isFirst)
         if (first && needsFirst(init)) {
-          throw new FirstNodeError('', first, 'pass strategy: sources(1) to accept any node')
+          throw new FirstNodeError('', first, 'pass strategy: sources(1)')
         }
         return
       }

@@ -16,13 +16,13 @@ import {
   servesTopic,
   toStatedTopics
 } from '../../base/peers/shards.ts'
-import { hasErrorCode, TimeoutError } from '../../errors.ts'
+import { hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
 import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
 import type { WalkInit, WalkStrategy } from '../walk/strategy.ts'
-import { GRACE_MS, isBehind } from './lag.ts'
+import { GRACE_MS, isBehind, lagOf } from './lag.ts'
 import { type Role, Source } from './source.ts'
 
 /** Decides how long a merge waits for a node once another one has answered. */
@@ -219,7 +219,7 @@ export class SourceSet {
         const source = this.#open(peer, isExtra ? 'extra' : this.#chooseRole(peer))
         if (patience.skips?.(peer, this)) {
           source.isLate = true
-          void this.#drop(source, new TimeoutError('source', GRACE_MS, 'the node is still behind'))
+          void this.#drop(source, lagOf(peer).toError(GRACE_MS))
         }
       }
     }
@@ -309,7 +309,7 @@ export class SourceSet {
 
   async #drop(source: Source, error: Error): Promise<void> {
     // A node's walk reports all other failures itself.
-    if (hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'source') {
+    if (source.isLate || (hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'source')) {
       const detail = { peerId: source.peerId, error }
       report(this.#init.onProgress, { type: 'store:peer-failed', detail })
     }
