@@ -18,7 +18,7 @@ export function lookUpListed(
   init: LookUpInit,
   hashes: readonly Uint8Array[]
 ): AsyncGenerator<readonly StoredMessage[]> {
-  return findAll(init, new Map(hashes.map((hash) => [toHex(hash), hash.slice()])))
+  return findAll(init, new Map(hashes.map((hash) => [toHex(hash), new Uint8Array(hash)])))
 }
 
 async function* findAll(
