@@ -4,7 +4,7 @@ import { IncompleteHistoryError, NoUsablePeerError, type PeerFailure } from '../
 export class FirstNodeError extends IncompleteHistoryError {
   /** @param cure - how this call can do without the node */
   constructor(position: string, failure: PeerFailure, cure: string) {
-    const message = `the first listed node, ${failure.peerId}, is down (${failure.error.message}), and may have messages that the others lack; try again when it is back, ${cure}, or set sameHistory if your nodes share a database`
+    const message = `the first listed node, ${failure.peerId}, is down (${failure.error.message}), and may have messages that the others lack; try again when it is back, pass timeoutMs if it is only slow, ${cure}, or set sameHistory if your nodes share a database`
     super(position, new NoUsablePeerError([failure], message))
   }
 }

@@ -21,10 +21,12 @@ export function trackGap(
   now: () => number
 ): AsyncGenerator<MessagePage> {
   const { gap: saved, ...start } = init.position
-  const pages = read({ ...init, position: start })
+  let mayGoBack = saved && (init.policy?.needs !== undefined || now() >= saved.retryAtMs)
+  // A far node is late on each new light node, so a walk that may go back waits for it.
+  const policy = mayGoBack ? { needs: 'working' as const, ...init.policy } : init.policy
+  const pages = read({ ...init, policy, position: start })
   return (async function* () {
     let gap: Omit<Gap, 'retryAtMs'> | undefined = saved
-    let mayGoBack = saved && (init.policy?.needs !== undefined || now() >= saved.retryAtMs)
     let before: MessagePage | undefined
     let first: MissingNode | undefined
     const withGap = (token: string, retryAtMs: number): string =>
@@ -58,7 +60,11 @@ export function trackGap(
         : error
     }
     if (saved && mayGoBack) {
-      yield* trackGap(read, { ...init, position: decodePosition(saved.since, start.digest) }, now)
+      yield* trackGap(
+        read,
+        { ...init, policy, position: decodePosition(saved.since, start.digest) },
+        now
+      )
     } else if (before && first && needsFirst(init)) {
       const cure = 'use page() or queryPages(), pass strategy: sources(1)'
       throw new FirstNodeError(before.position, first, cure)

@@ -4,6 +4,7 @@ import { judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import type { FailuresInit } from '../session/failover.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
 import { DOWN_MS, GRACE_MS, isBehind, lagOf } from './lag.ts'
 import type { Source } from './source.ts'
@@ -28,9 +29,13 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   if (init.policy?.needs === undefined) {
     return lagOf(peer).ms >= GRACE_MS || isTooBusy(peer, init)
   }
-  const hasTimeout = init.timeoutMs !== undefined
-  const isDown = lagOf(peer).ms >= (hasTimeout ? Infinity : DOWN_MS)
-  return isDown && !((hasTimeout || needsFirst(init)) && sources.isFirst(peer))
+  const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
+  return isDown(peer, init) && !isNeeded
+}
+
+/** With `timeoutMs`, a node is down only if it has failed. */
+function isDown(peer: ServicePeer, { timeoutMs }: FailuresInit): boolean {
+  return lagOf(peer).ms >= (timeoutMs === undefined ? DOWN_MS : Infinity)
 }
 
 async function wait(
@@ -99,7 +104,7 @@ function findUsualMs(answered: readonly Source[]): number {
 }
 
 /** True if the call does not wait for a node that says "too many requests". If no other node is better off, it does. */
-function isTooBusy(peer: ServicePeer, init: RequestContext & { timeoutMs?: number }): boolean {
+function isTooBusy(peer: ServicePeer, init: FailuresInit): boolean {
   const isBrief = init.policy?.needs === undefined
   const isBusy = isBrief
     ? Number(peer.retryAfterMs) > 0
@@ -110,10 +115,12 @@ function isTooBusy(peer: ServicePeer, init: RequestContext & { timeoutMs?: numbe
 /** Returns for how long a node has been silent since its answer was due. Otherwise, two equally slow nodes would push each other out. */
 function measureSilence({ peer, running, askedAtMs }: Source, usualMs: number): number {
   const { deadline } = running
-  if (peer.isRedialing || Number(peer.retryAfterMs) > 0) {
+  if (Number(peer.retryAfterMs) > 0) {
     deadline.allow()
   }
-  return monotonicNow() - Math.max(askedAtMs + usualMs, deadline.movedAtMs(Infinity))
+  // A dial counts as progress while it is on time, but not at a node that has just refused one.
+  const movedAtMs = peer.isRedialing ? -Infinity : deadline.movedAtMs(Infinity)
+  return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs, peer.reachedAtMs ?? -Infinity)
 }
 
 /** Returns how long a node may be silent in all. The call keeps enough of its `timeoutMs` to go on without the node. */
@@ -125,11 +132,11 @@ function chooseLimit(
 ): number {
   const { init, ready } = sources
   const leftMs = Deadline.timeLeftMs(signal)
-  if (init.policy?.needs === undefined) {
+  if (init.policy?.needs === undefined || isDown(peer, init)) {
     return Math.min(GRACE_MS, silentMs + leftMs / 2)
   }
   if (init.timeoutMs === undefined) {
-    return lagOf(peer).ms < DOWN_MS ? DOWN_MS : GRACE_MS
+    return DOWN_MS
   }
   const reserveMs = RESERVED_ANSWERS * (findUsualMs(ready) + CHECK_MS)
   // The limit of `count` covers all of its further pages too.

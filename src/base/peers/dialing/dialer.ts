@@ -28,6 +28,9 @@ const DIAL_ROUND_TRIPS = 5
 /** A longer time says more about an outage than about the link, in milliseconds. */
 const MAX_USUAL_DIAL_MS = 5_000
 
+/** The progress event with which a light node's transport says that the node has accepted its socket. */
+export const SOCKET_OPEN = 'waku-light:socket-open'
+
 /** When a node that could not be reached may be dialed again. */
 interface Pause {
   readonly failures: number
@@ -93,9 +96,15 @@ export class Dialer {
     }
     const startedAtMs = monotonicNow()
     peer.isDialOnTime = () => monotonicNow() < startedAtMs + WITH_REQUEST * (this.#usualMs ?? 0)
+    const onProgress = ({ type }: { readonly type: string }): void => {
+      peer.reachedAtMs = type === SOCKET_OPEN ? monotonicNow() : peer.reachedAtMs
+    }
+    const libp2p: Pick<Libp2p, 'dial'> = {
+      dial: (address, options) => this.#libp2p.dial(address, { ...options, onProgress })
+    }
     try {
       const dialOnce = (): Promise<Connection> =>
-        this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal).catch(
+        this.#dialAny(libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal).catch(
           async (error: unknown) => {
             if (!signal.aborted) {
               await noteUnreached(peer, error)
@@ -111,6 +120,7 @@ export class Dialer {
         throw peer.refusal
       }
       peer.matches(connection)
+      peer.reachedAtMs = monotonicNow()
       peer.dialScore.succeeded()
       peer.dialError = undefined
       for (const service of peer.services.values()) {

@@ -151,6 +151,10 @@ export class PeerService implements Work {
     return hasErrorCode(dialError, 'ERR_CONNECTION') && isDialOnTime?.() === true
   }
 
+  get reachedAtMs(): number {
+    return this.#peer.reachedAtMs
+  }
+
   recheck(once?: Probe): void {
     this.silence.recheck(once)
   }
@@ -212,6 +216,8 @@ export class Peer {
   dialError: Error | undefined
   /** Tells whether it is too early to expect an answer over the connection that was dialed last. */
   isDialOnTime: (() => boolean) | undefined
+  /** See {@link ServicePeer.reachedAtMs}. */
+  reachedAtMs = -Infinity
   /** The first usable address, as the app wrote it. */
   givenAddress: string | undefined
   /** The addresses that may be dialed, in the order given. */
