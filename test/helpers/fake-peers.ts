@@ -26,6 +26,8 @@ export interface FakePeer {
   readonly protocols: readonly string[]
   /** Shards that it serves; undefined if it does not report them. */
   readonly shards?: readonly number[]
+  /** Its place among the nodes that the app has listed; undefined if it was discovered. */
+  readonly listIndex?: number
   /** Returns the response. An error breaks the stream after the request was sent. */
   readonly answer: (request: FakeRequest) => Uint8Array | Promise<Uint8Array>
   /** Called before the request is sent. An error makes the dial fail. */
@@ -46,6 +48,8 @@ export class FakePeers implements ServicePeers, ClientComponents {
   readonly #peers: readonly FakePeer[]
   /** When each peer last answered "too many requests". It is then left alone for a second. */
   readonly #refusedAtMs = new Map<string, number>()
+  /** Merged reads tell listed peers apart by identity. */
+  readonly #listed = new Map<FakePeer, ServicePeer>()
   readonly #now: () => number
   readonly #network: (signal: AbortSignal) => NetworkConfig | Promise<NetworkConfig>
 
@@ -74,16 +78,21 @@ export class FakePeers implements ServicePeers, ClientComponents {
   /** Returns the peers in the given order, with rate-limited ones last. */
   candidates(): readonly ServicePeer[] {
     return this.#peers
-      .map((peer) => ({
-        peerId: peer.peerId,
-        get shards() {
-          return peer.shards
-        },
-        retryAfterMs: Math.max(
-          0,
-          Math.min(1000, (this.#refusedAtMs.get(peer.peerId) ?? -Infinity) + 1000 - this.#now())
-        )
-      }))
+      .map((peer) => {
+        const refusedAtMs = this.#refusedAtMs.get(peer.peerId) ?? -Infinity
+        const retryAfterMs = Math.max(0, Math.min(1000, refusedAtMs + 1000 - this.#now()))
+        const candidate = this.#listed.get(peer) ?? {
+          peerId: peer.peerId,
+          listIndex: peer.listIndex,
+          get shards() {
+            return peer.shards
+          }
+        }
+        if (peer.listIndex !== undefined) {
+          this.#listed.set(peer, candidate)
+        }
+        return Object.assign(candidate, { retryAfterMs })
+      })
       .sort((a, b) => Number(a.retryAfterMs > 0) - Number(b.retryAfterMs > 0))
   }
 
