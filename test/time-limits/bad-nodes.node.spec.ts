@@ -35,8 +35,11 @@ const TROUBLES = (Object.keys(FAULTS) as Trouble['fault'][]).flatMap((fault) =>
 /** `npm test` has only the calls of the two clients. */
 const tagOf = (name: CallName) => (/^(push|page|query|count|has)/.test(name) ? '' : ' [slow]')
 
+/** These throw while the first node is down, unless the nodes share their history. */
+const needsFirst = (name: CallName) => name === 'query' || name === 'count'
+
 /** Returns how long each of a series of calls takes. */
-async function measure(name: CallName, isLate: boolean, trouble?: Trouble) {
+async function measure(name: CallName, isLate: boolean, sameHistory: boolean, trouble?: Trouble) {
   const setting = new Setting(2)
   const { world } = setting
   const fail = (): void => trouble && FAULTS[trouble.fault](world, trouble.node, OUTAGE_MS)
@@ -44,7 +47,7 @@ async function measure(name: CallName, isLate: boolean, trouble?: Trouble) {
     if (!isLate) {
       fail()
     }
-    const node = setting.keep(await world.createNode())
+    const node = setting.keep(await world.createNode({ sameHistory }))
     const call = await world.waitFor(CALLS[name](setting, node), 40_000)
     if (isLate) {
       await setting.time(call)
@@ -64,14 +67,16 @@ async function measure(name: CallName, isLate: boolean, trouble?: Trouble) {
 
 describe('one bad node out of two, in a simulation [long]', () => {
   for (const [index, name] of (Object.keys(CALLS) as CallName[]).entries()) {
-    const usual = new Map<boolean, number[]>()
+    const usual = new Map<string, number[]>()
     const sample: Trouble = { fault: 'hung', node: index % 2, isLate: false }
     for (const trouble of isLong ? TROUBLES : [sample]) {
       const { fault, node, isLate } = trouble
       it(`delays ${name} only at first, if node ${node} ${isLate ? 'becomes' : 'is'} ${fault}${tagOf(name)}`, async () => {
-        usual.set(isLate, usual.get(isLate) ?? (await measure(name, isLate)))
-        const times = await measure(name, isLate, trouble)
-        const delays = times.map((ms, call) => ms - usual.get(isLate)![call]!)
+        const sameHistory = node === 0 && needsFirst(name)
+        const key = `${isLate} ${sameHistory}`
+        usual.set(key, usual.get(key) ?? (await measure(name, isLate, sameHistory)))
+        const times = await measure(name, isLate, sameHistory, trouble)
+        const delays = times.map((ms, call) => ms - usual.get(key)![call]!)
         const text = `delays of ${delays.join(', ')} ms`
         expect(Math.max(...delays), text).to.be.at.most(
           /sources/.test(name) ? SOURCES_MS : FIRST_MS
@@ -131,7 +136,7 @@ describe('several service nodes, in a simulation', () => {
     })
   }
 
-  it('does not read from an empty spare node after it has served other calls', async () => {
+  it('does not believe an empty second node after it has served other calls', async () => {
     const { world, node, store, run, confirm, askedIn, setApart } = await start(2)
     setApart(1, false)
     const receiver = createReceiver({ node, store, filter: new FilterClient(node) })
@@ -153,7 +158,7 @@ describe('several service nodes, in a simulation', () => {
   })
 
   for (const fault of ['hung', 'silent'] as const) {
-    it(`asks a node that was ${fault} again when it is back, but keeps reading from the spare one`, async () => {
+    it(`asks a node that was ${fault} again when it is back, but keeps a read of one node at the other`, async () => {
       const { world, store, run, confirm, askedIn } = await start(2)
       const merge = async () => {
         const pages = store.queryPages(HISTORY, { strategy: sources(2) })
@@ -167,7 +172,8 @@ describe('several service nodes, in a simulation', () => {
       await world.clock.pass(780_000)
       expect(await merge()).to.equal(0)
       await confirm()
-      expect(await askedIn(() => run(store.page(HISTORY)))).to.deep.equal([1])
+      const readOne = () => run(store.page(HISTORY, { strategy: sources(1) }))
+      expect(await askedIn(readOne)).to.deep.equal([1])
     })
   }
 
@@ -335,14 +341,15 @@ describe('several service nodes, in a simulation', () => {
   })
 
   it('lets no empty node push out a slow one, in sources or in a single run of resume [slow]', async () => {
-    const { world, node, store, run, setApart } = await start(2)
-    setApart(1, false)
-    world.network.delaysMs.set(0, 9_000)
-    const { messages } = await run(store.page(HISTORY, { strategy: sources(1) }))
+    const { world, node, store, run, setApart } = await start(3)
+    setApart(2, false)
+    world.network.delaysMs.set(0, 9_000).set(1, 9_000)
+    const { messages } = await run(store.page(HISTORY, { strategy: sources(2) }))
     expect(messages).to.have.length(20)
+    node.removeServiceNode(setting.peerId(1))
     world.network.delaysMs.set(0, 4_000)
     const hash = world.network.publish(ROOM, setting.payload(), 100_000)
-    setApart(1, true)
+    setApart(2, true)
     const archive = createMemoryArchive()
     const options = { contentTopics: [ROOM], windowMs: 600_000 }
     await run(createResume({ node, store, archive }, options).run())

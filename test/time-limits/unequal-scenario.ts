@@ -48,8 +48,13 @@ export interface Writer {
   readonly atMs: number
 }
 
+const PAGING_KINDS = ['scroll', 'after', 'around', 'backward', 'forward', 'resume'] as const
+
+/** The calls that can't show doubt. */
+export const STRICT_KINDS = ['query', 'count', 'has'] as const
+
 export interface Reader {
-  readonly kind: 'scroll' | 'after' | 'around' | 'backward' | 'forward' | 'feed' | 'channel' | 'all'
+  readonly kind: (typeof PAGING_KINDS | typeof STRICT_KINDS)[number] | 'feed' | 'channel' | 'all'
   readonly contentTopics: string[]
   readonly strategy: 'none' | 'parallel' | 'one source' | 'two sources'
   /** True if a feed has a filter. */
@@ -93,7 +98,7 @@ export function drawUnequalScenario(random: Random): UnequalScenario {
     // The last node has all shards, so that each is served.
     shards: index < nodeCount - 1 ? drawShards() : shards,
     historyMs: shards.map(() =>
-      random.chance(index === 0 ? 0.85 : 0.25) ? HISTORY_MS : random.pick([0, 2, 12, 30]) * HOUR_MS
+      random.chance(index === 0 ? 0.6 : 0.35) ? HISTORY_MS : random.pick([0, 2, 12, 30]) * HOUR_MS
     ),
     distanceMs: random.pick([0, 0, 20, 120])
   }))
@@ -115,9 +120,10 @@ export function drawUnequalScenario(random: Random): UnequalScenario {
   const troubles =
     cutOff && random.chance(0.7) ? random.pick([[], drawn.filter(isOwn), [sleep]]) : drawn
   const topics = TOPICS.slice(0, shards.length)
-  const readers = times(random.integer(2, 5), (): Reader => {
+  const readers = times(random.integer(3, 7), (): Reader => {
     const kind = random.pick([
-      ...(['scroll', 'after', 'around', 'backward', 'forward'] as const),
+      ...PAGING_KINDS,
+      ...STRICT_KINDS,
       ...(['feed', 'feed', 'channel', 'all'] as const),
       ...(cutOff ? (['feed', 'feed'] as const) : [])
     ])

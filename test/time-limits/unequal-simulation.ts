@@ -5,6 +5,7 @@ import type { WakuMessage } from 'waku-light/message'
 import type { LightNode } from 'waku-light/node'
 import { createFeed, parallel, StoreClient, sources } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
+import { collect } from '../helpers/collect.ts'
 import { FAULTS } from './bad-nodes.ts'
 import { CLUSTER_ID } from './node-connection.ts'
 import type { Random } from './random.ts'
@@ -13,6 +14,7 @@ import {
   HISTORY_MS,
   isOwn,
   type Reader,
+  STRICT_KINDS,
   type Trouble,
   type UnequalScenario,
   type Writer
@@ -24,6 +26,8 @@ import { World } from './world.ts'
 const RECOVERY_MS = 240_000
 /** A feed with a filter has subscribed this long after it has started, or after a sleep. */
 const SUBSCRIBED_MS = 45_000
+/** Reads use a node again this long after its trouble has ended. */
+const FORGOTTEN_MS = 120_000
 /** A reader that takes longer than this is stuck. */
 const MAX_READ_MS = 1_800_000
 
@@ -42,6 +46,11 @@ interface Result {
   /** True if the reader may believe that it lacks nothing before `untilMs`. */
   readonly isComplete: boolean
   readonly untilMs?: number
+  /** True if a page names a missing node, and the reader is told all the same that it has everything. */
+  readonly hidesDoubt?: boolean
+  /** The result of `count`, which has no texts. */
+  readonly count?: number
+  readonly error?: Error
 }
 
 /** An app whose nodes differ in history, distance and shards, and one of which may stop relaying. */
@@ -95,13 +104,20 @@ export class UnequalSimulation {
           atMs
         )
       }
+      const beganAtMs = performance.now()
       const network = namesNetwork ? { clusterId: CLUSTER_ID, shards } : undefined
       const node = await world.createNode({ network })
       const closers: (() => unknown)[] = []
       const reading = readers.map(async (reader, index) => {
         await world.clock.sleep(reader.atMs)
         const result = await this.#read(reader, node, recovered, closers)
-        this.#judge(`reader ${index} (${reader.kind})`, reader, result)
+        const met = troubles.filter(
+          ({ atMs, forMs }) =>
+            atMs <= performance.now() - beganAtMs && atMs + forMs + FORGOTTEN_MS > reader.atMs
+        )
+        for (const violation of this.#judge(reader, result, met)) {
+          this.#violations.push(`reader ${index} (${reader.kind}) ${violation}`)
+        }
       })
       const writing = writers.map(async (writer, index) => {
         await world.clock.sleep(writer.atMs)
@@ -168,20 +184,66 @@ export class UnequalSimulation {
     if (kind === 'channel' || kind === 'all') {
       return await this.#readChannel(reader, node, recovered, closers)
     }
-    const untilMs = Date.now() - 1_000
     const store = new StoreClient(node)
-    try {
-      const isQuery = kind === 'backward' || kind === 'forward'
-      return {
-        untilMs,
-        ...(await (isQuery ? this.#query(reader, store) : this.#page(reader, store)))
-      }
-    } catch (error) {
-      if (!isWakuLightError(error)) {
-        throw error
-      }
-      return { texts: [], isComplete: false }
+    if (kind === 'resume') {
+      return await this.#resume(reader, store, recovered)
     }
+    const untilMs = Date.now() - 1_000
+    const reading = isStrict(reader)
+      ? this.#readStrictly(reader, store)
+      : kind === 'backward' || kind === 'forward'
+        ? this.#query(reader, store)
+        : this.#page(reader, store)
+    return { untilMs, ...(await reading.catch(toFailed)) }
+  }
+
+  /** `count` and `has` ask for the old messages. */
+  async #readStrictly(reader: Reader, store: StoreClient): Promise<Result> {
+    const { kind, contentTopics, size: pageLimit } = reader
+    const strategy = STRATEGIES[reader.strategy]
+    if (kind === 'query') {
+      const messages = await collect(store.query({ contentTopics }, { pageLimit, strategy }))
+      return { texts: messages.map(toText), isComplete: true }
+    }
+    const options = reader.strategy === 'one source' ? { strategy } : {}
+    const untilMs = this.#startMs
+    if (kind === 'count') {
+      const count = await store.count({ contentTopics, timeEnd: new Date(untilMs - 1) }, options)
+      return { texts: [], count, isComplete: true, untilMs }
+    }
+    const rows = this.#world.network.archive.rows.filter(
+      ({ message }) => contentTopics.includes(message.contentTopic) && !this.#isNew(message)
+    )
+    const found = await store.has(
+      rows.map(({ hash }) => hash),
+      options
+    )
+    const texts = rows.filter((_, index) => found[index]).map(({ message }) => toText(message))
+    return { texts, isComplete: true, untilMs }
+  }
+
+  /** Runs the sample of "Continue later" in docs/history.md twice, and once more after the recovery. The first run ends after a page. */
+  async #resume(reader: Reader, store: StoreClient, recovered: Promise<void>): Promise<Result> {
+    const { contentTopics, size: pageLimit, pauseMs } = reader
+    const options = { codec, pageLimit, strategy: STRATEGIES[reader.strategy] }
+    const criteria = { contentTopics, timeStart: new Date(this.#startMs - HISTORY_MS) }
+    const texts: string[] = []
+    let position: string | undefined
+    const run = async (isBrief = false): Promise<void> => {
+      for await (const page of store.queryPages(criteria, { ...options, position })) {
+        texts.push(...page.messages.map(({ data }) => data))
+        position = page.position
+        if (isBrief) {
+          break
+        }
+      }
+    }
+    await run(true).catch(toFailed)
+    await this.#world.clock.sleep(5 * pauseMs)
+    await run().catch(toFailed)
+    await recovered
+    const untilMs = Date.now() - 1_000
+    return await run().then(() => ({ texts, isComplete: true, untilMs }), toFailed)
   }
 
   /** Reads the newest page or the one at a time, and all pages before it. */
@@ -200,6 +262,7 @@ export class UnequalSimulation {
     return {
       texts: pages.flatMap(({ messages }) => messages.map(({ data }) => data)),
       isComplete: pages.every(({ completeness }) => completeness === 'complete'),
+      hidesDoubt: pages.some((one) => one.missingPeerIds && one.completeness === 'complete'),
       ...(last && { untilMs: Math.min(last.time, Date.now() - 1_000) })
     }
   }
@@ -210,12 +273,14 @@ export class UnequalSimulation {
     const options = { direction, pageLimit, strategy: STRATEGIES[reader.strategy] }
     const texts: string[] = []
     let isComplete = false
-    for await (const { messages, completeness } of store.queryPages({ contentTopics }, options)) {
-      texts[direction === 'forward' ? 'push' : 'unshift'](...messages.map(toText))
-      isComplete = completeness === 'complete'
+    let lacksNode = false
+    for await (const page of store.queryPages({ contentTopics }, options)) {
+      texts[direction === 'forward' ? 'push' : 'unshift'](...page.messages.map(toText))
+      isComplete = page.completeness === 'complete'
+      lacksNode ||= page.missingPeerIds !== undefined
       await this.#world.clock.sleep(pauseMs)
     }
-    return { texts, isComplete }
+    return { texts, isComplete, hidesDoubt: isComplete && lacksNode }
   }
 
   /** Scrolls to both ends at once, and again after the recovery. Some feeds without a filter open in the middle. */
@@ -264,44 +329,63 @@ export class UnequalSimulation {
     return { texts: channel.messages.map(({ data }) => data), isComplete: true }
   }
 
-  /** The histories of the nodes that serve a topic, in the app's order. */
-  #historiesOf(contentTopic: string): WakuMessage[][] {
+  /** The nodes that serve a topic, in the app's order. */
+  #serversOf(contentTopic: string): number[] {
     const { network } = this.#world
-    return [...network.apart]
-      .filter(([node]) => network.serves(node, { contentTopic }))
-      .map(([, { archive }]) =>
-        archive.rows
-          .map(({ message }) => message)
-          .filter((one) => one.contentTopic === contentTopic)
-      )
+    return [...network.apart.keys()].filter((node) => network.serves(node, { contentTopic }))
+  }
+
+  #historiesOf(contentTopic: string): WakuMessage[][] {
+    return this.#serversOf(contentTopic).map((node) =>
+      this.#world.network.apart
+        .get(node)!
+        .archive.rows.map(({ message }) => message)
+        .filter((one) => one.contentTopic === contentTopic)
+    )
+  }
+
+  #isNew({ timestamp }: WakuMessage): boolean {
+    return Number(timestamp) / 1e6 >= this.#startMs
   }
 
   /** Returns other people's messages that a complete result must have. */
-  #findWanted(reader: Reader, contentTopic: string): WakuMessage[] {
+  #findWanted(reader: Reader, contentTopic: string, met: readonly Trouble[]): WakuMessage[] {
     const { nodes, troubles, cutOff } = this.#scenario
     const histories = this.#historiesOf(contentTopic)
-    const isNew = ({ timestamp }: WakuMessage): boolean => Number(timestamp) / 1e6 >= this.#startMs
+    const isChannel = reader.kind === 'channel' || reader.kind === 'all'
+    const second = this.#serversOf(contentTopic)[1]
+    // A slow socket makes the second node look down if the first is connected already.
+    const mayLackSecond =
+      isStrict(reader) &&
+      met.some((one) => one.kind === 'slow sockets' || (!isOwn(one) && one.node === second))
+    const isMerged = (message: WakuMessage): boolean =>
+      histories.slice(0, mayLackSecond ? 1 : 2).some((one) => one.includes(message))
     const isEverywhere = (message: WakuMessage): boolean =>
       histories.every((one) => one.includes(message))
+    // A filter stays with the only node that serves all of its topics.
+    const serversOfAll = this.#serversOf(contentTopic).filter((node) =>
+      reader.contentTopics.every((one) => this.#serversOf(one).includes(node))
+    )
+    const isHeard = reader.isLive && serversOfAll.some((node) => node !== cutOff?.node)
     const isPushed = (message: WakuMessage): boolean => {
       const atMs = this.#publishedAtMs.get(toText(message)) ?? -Infinity
       const starts = [
         reader.atMs,
         ...troubles.map((one) => one.atMs).filter((ms) => ms < atMs + 10_000)
       ]
-      return reader.isLive && troubles.every(isOwn) && atMs > Math.max(...starts) + SUBSCRIBED_MS
+      return isHeard && troubles.every(isOwn) && atMs > Math.max(...starts) + SUBSCRIBED_MS
     }
     const asksAll = reader.strategy === 'two sources' && nodes.length === 2
-    // A node that was cut off has a hole, which a reader finds only if it asks another node, or hears from one.
-    const fillsHole = (message: WakuMessage): boolean =>
-      reader.kind === 'feed' ? asksAll || isPushed(message) : /channel|all/.test(reader.kind)
+    const isWanted = (message: WakuMessage): boolean => {
+      // A node that was cut off has a hole. A feed's polls read one node, so it finds the hole only if it asks another, or hears from one.
+      if (cutOff && this.#isNew(message) && (isChannel || reader.kind === 'feed')) {
+        return isChannel || asksAll || isPushed(message)
+      }
+      return (isChannel || reader.strategy !== 'one source') && isMerged(message)
+    }
     return [...new Set(histories.flat())]
       .filter((message) => toText(message).startsWith('m'))
-      .filter((message) =>
-        cutOff && isNew(message)
-          ? isEverywhere(message) || fillsHole(message)
-          : histories[0]!.includes(message)
-      )
+      .filter((message) => isEverywhere(message) || isWanted(message))
   }
 
   /** A message is stored once, and its writer is told so. */
@@ -328,21 +412,56 @@ export class UnequalSimulation {
     }
   }
 
-  /** Each message comes once. A complete result has all that the first node of each shard has. */
-  #judge(name: string, reader: Reader, result: Result): void {
-    const { texts, isComplete, untilMs = Infinity } = result
-    const wanted = reader.contentTopics
-      .flatMap((contentTopic) => this.#findWanted(reader, contentTopic))
-      .filter(({ timestamp }) => Number(timestamp) < untilMs * 1e6)
+  /**
+   * Yields the rules that a reader's result breaks.
+   *
+   * @param met - the troubles that may have affected the reader
+   */
+  *#judge(reader: Reader, result: Result, met: readonly Trouble[]): Generator<string> {
+    const { texts, isComplete, untilMs = Infinity, hidesDoubt, count, error } = result
+    const { kind, contentTopics } = reader
+    const isInRange = ({ timestamp }: WakuMessage): boolean => Number(timestamp) < untilMs * 1e6
+    const wanted = contentTopics
+      .flatMap((contentTopic) => this.#findWanted(reader, contentTopic, met))
+      .filter(isInRange)
     const missing = wanted.map(toText).filter((one) => !texts.includes(one))
-    if (isComplete && missing.length > 0) {
-      this.#violations.push(`${name} lacks ${missing.length} of ${wanted.length} messages`)
+    if (count !== undefined) {
+      const all = new Set(contentTopics.flatMap((one) => this.#historiesOf(one).flat()))
+      const most = [...all].filter(isInRange).length
+      if (count < wanted.length || count > most) {
+        yield `counts ${count} messages, and not ${wanted.length} to ${most}`
+      }
+    } else if (isComplete && missing.length > 0) {
+      yield `lacks ${missing.length} of ${wanted.length} messages`
+    }
+    if (hidesDoubt) {
+      yield 'is complete without a node'
+    }
+    if (!isComplete && (kind === 'resume' || met.length === 0)) {
+      yield `is incomplete without a trouble (${error?.message})`
+    }
+    // A node that was never reached may serve any shard, so all up to the first that does can be the first.
+    const first = Math.max(...contentTopics.map((one) => this.#serversOf(one)[0]!))
+    const mayThrow = met.some((one) => isOwn(one) || one.node <= first)
+    if (isStrict(reader) && error && !mayThrow) {
+      yield `throws although the first node works (${error.message})`
     }
     const others = texts.filter((one) => one.startsWith('m')) // Writers are judged by themselves.
-    if (new Set(others).size < others.length) {
-      this.#violations.push(`${name} has ${others.length - new Set(others).size} duplicates`)
+    if (new Set(others).size < others.length && !(kind === 'resume' && met.length > 0)) {
+      yield `has ${others.length - new Set(others).size} duplicates`
     }
   }
+}
+
+function isStrict({ kind }: Reader): boolean {
+  return STRICT_KINDS.some((one) => one === kind)
+}
+
+function toFailed(error: unknown): Result {
+  if (!isWakuLightError(error)) {
+    throw error
+  }
+  return { texts: [], isComplete: false, error }
 }
 
 function toText({ payload }: { payload: Uint8Array }): string {
