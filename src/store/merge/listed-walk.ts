@@ -107,7 +107,7 @@ class ListedWalk implements Walk<MessagePage> {
     const { digest, last } = this.#position
     this.#position = {
       digest,
-      last: advance(init, init.includeData ? taken : [], page.protocol, last)
+      last: advance(init, init.includeData ? taken : [], page, last)
     }
     return { ...page, position: init.encodePosition(this.#position) }
   }

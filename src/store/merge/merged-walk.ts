@@ -2,11 +2,12 @@ import { messageHash, type StoredMessage } from '../../base/message/message.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import type { MessagePage } from '../model/page.ts'
 import { type LastDelivered, toLastDelivered, wasDelivered } from '../model/position.ts'
-import type { Completeness } from '../model/protocol-version.ts'
+import type { Completeness, StoreProtocol } from '../model/protocol-version.ts'
 import { findVersion } from '../session/session.ts'
 import { hasTopics, withDoubt } from '../session/shards.ts'
 import { MAX_RECENT_HASHES, RecentHashes } from '../session/verification.ts'
 import { mergeQueues } from '../walk/merge.ts'
+import { MAX_TIME } from '../walk/request.ts'
 import type { WalkInit } from '../walk/strategy.ts'
 import type { Source } from './source.ts'
 import type { SourceSet } from './source-set.ts'
@@ -27,6 +28,7 @@ export class MergedWalk {
   constructor(sources: SourceSet) {
     this.sources = sources
     this.#seen = new RecentHashes(sources.init.includeData ? undefined : Infinity)
+    sources.position.last?.beyond?.forEach((hash) => this.#seen.add(hash))
   }
 
   /** @throws why no node can continue */
@@ -49,7 +51,7 @@ export class MergedWalk {
     const messages = includeData ? this.#merge(lacks, old === undefined) : this.#takeHashes()
     sources.position = {
       ...sources.position,
-      last: advance(init, includeData ? messages : [], protocol, sources.position.last)
+      last: advance(init, includeData ? messages : [], { protocol, missing }, sources.position.last)
     }
     const page: MessagePage = {
       messages: forward ? messages : messages.toReversed(),
@@ -86,11 +88,12 @@ export class MergedWalk {
     const { init, live, position } = this.sources
     const { forward, pageLimit } = init
     const sign = forward ? 1 : -1
-    const compare = (a: StoredMessage, b: StoredMessage): number =>
-      areAllStrict ? compareMessages(a, b) * sign : compareLoosely(a, b, sign)
     // Among equal timestamps, an old node's copy has to come last.
     const rank = ({ page }: Source): number => Number(!isStrict(init, page?.protocol))
     const queues = live.toSorted((a, b) => rank(a) - rank(b)).map(({ queue }) => queue)
+    const old = live.every(rank) && findVersion(init.messageProtocols, live[0]?.page?.protocol)
+    const compare = (a: StoredMessage, b: StoredMessage): number =>
+      areAllStrict ? compareMessages(a, b) * sign : compareLoosely(a, b, sign, old || undefined)
     const messages: StoredMessage[] = []
     for (const { message, holders } of mergeQueues(queues, compare)) {
       // A node that was added later may repeat messages that have the timestamp of the last one.
@@ -121,16 +124,23 @@ export class MergedWalk {
 export function advance(
   init: WalkInit,
   messages: readonly StoredMessage[],
-  protocol: string,
+  { protocol, missing }: Pick<MessagePage, 'protocol' | 'missing'>,
   last: LastDelivered | undefined
 ): LastDelivered | undefined {
   const version = { protocol, sortKey: (message: StoredMessage) => message }
-  if (isStrict(init, protocol)) {
+  // A missing node may be an old one.
+  if (isStrict(init, protocol) && !missing?.length) {
     return toLastDelivered(messages, version, last, init.forward)
   }
   const time = messages.findLast(({ timestamp }) => timestamp)?.timestamp
   const ties = messages.filter(({ timestamp }) => time && timestamp === time).flatMap(toCopies)
-  return toLastDelivered(ties, version, last, init.forward, MAX_RECENT_HASHES)
+  const next = toLastDelivered(ties, version, last, init.forward, MAX_RECENT_HASHES)
+  // An old node files a message without a timestamp under its arrival, so it may come again at any later position.
+  const undated = messages.filter(({ timestamp }) => !timestamp).flatMap(toCopies)
+  const beyond = [...(last?.beyond ?? []), ...undated.map(({ messageHash }) => messageHash)]
+  const start = init.forward ? init.criteria.timeStart || -1n : MAX_TIME
+  const none = { time: start, tie: new Uint8Array(), protocol, hashes: [] }
+  return beyond.length > 0 ? { ...(next ?? none), beyond: beyond.slice(-MAX_RECENT_HASHES) } : next
 }
 
 function isStrict({ messageProtocols }: WalkInit, protocol: string | undefined): boolean {
@@ -138,12 +148,19 @@ function isStrict({ messageProtocols }: WalkInit, protocol: string | undefined):
 }
 
 /** Old nodes order equal timestamps in their own way, and file a message without a timestamp anywhere. A copy with `meta` goes first. */
-function compareLoosely(a: StoredMessage, b: StoredMessage, sign: number): number {
+function compareLoosely(
+  a: StoredMessage,
+  b: StoredMessage,
+  sign: number,
+  shared: StoreProtocol | undefined
+): number {
   if (!a.timestamp || !b.timestamp) {
     return a.timestamp ? 1 : -1
   }
   return (
-    Number(a.timestamp - b.timestamp) * sign || Number(!a.meta?.length) - Number(!b.meta?.length)
+    Number(a.timestamp - b.timestamp) * sign ||
+    (shared && compareMessages(shared.sortKey(a), shared.sortKey(b)) * sign) ||
+    Number(!a.meta?.length) - Number(!b.meta?.length)
   )
 }
 

@@ -43,7 +43,10 @@ export interface LastDelivered {
   readonly protocol: string
   /** Hashes of all delivered messages with this timestamp; undefined if there are too many. */
   readonly hashes?: readonly Uint8Array<ArrayBuffer>[]
-  /** If `hashes` is undefined: the hashes of delivered messages that may sort after `tie`. They came from another node. */
+  /**
+   * If `hashes` is undefined: the hashes of delivered messages that may sort after `tie`. They came from another node.
+   * A merge with an old node also keeps those without a timestamp here.
+   */
   readonly beyond?: readonly Uint8Array<ArrayBuffer>[]
 }
 
@@ -237,7 +240,7 @@ function parseToken(token: string): WalkPosition | undefined {
           node: node ? toNode(node) : undefined,
           last: last ? toLast(last) : undefined,
           recent: toRecent(recent),
-          ...(gap && { gap: toGap(gap) })
+          ...(version === 3 && { gap: toGap(gap as NonNullable<typeof gap>, digest) })
         }
       : undefined
   } catch {
@@ -273,7 +276,12 @@ function toLast([time, tie, protocol, hashes, beyond]: NonNullable<
   }
 }
 
-function toGap([since, retryAtMs, ...listIndexes]: NonNullable<TokenContent[5]>): Gap {
+function toGap([since, ...numbers]: NonNullable<TokenContent[5]>, digest: string): Gap {
+  const [retryAtMs, ...listIndexes] = numbers
+  decodePosition(since, digest)
+  if (listIndexes.length === 0 || !numbers.every(Number.isFinite)) {
+    throw new RangeError()
+  }
   return { since, retryAtMs, listIndexes }
 }
 
