@@ -544,7 +544,7 @@ describe('several listed nodes, in a simulation', () => {
         const feed = open(store, { around, initialPage })
         await world.clock.pass(40_000)
         expect(feed.getState().status).to.equal('loading')
-        expect(feed.getState().error).to.include({ code: 'ERR_CONNECTION' })
+        expect(feed.getState().error).to.include({ code: 'ERR_NO_USABLE_PEER' })
         await world.clock.pass(60_000)
         expect([feed.shown(), feed.getState().error]).to.deep.equal([
           OLDEST_FIRST.slice(20, 40),

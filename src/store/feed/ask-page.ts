@@ -1,5 +1,6 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { compareAnchors } from '../../base/message/anchor.ts'
+import { createOutageError } from '../../base/peers/outage.ts'
 import { type MissingNode, POLICY } from '../../base/peers/read-policy.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 import type { StoreClient } from '../store-client.ts'
@@ -34,7 +35,7 @@ export async function askPage<T>(
   let failure: Error | undefined
   const onMissing = ({ peerId, isFirst, error }: MissingNode): void => {
     dropped.push(peerId)
-    failure ??= isFirst ? error : undefined
+    failure ??= isFirst ? createOutageError([{ peerId, error }]) : undefined
   }
   const page = await store.page(criteria, {
     codec,

@@ -26,11 +26,16 @@ export function needsFirst(init: RequestContext): boolean {
 
 function skips(peer: ServicePeer, sources: SourceSet): boolean {
   const { init } = sources
-  if (init.policy?.needs === undefined) {
+  if (isBrief(init)) {
     return lagOf(peer).ms >= GRACE_MS || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
   return isDown(peer, init) && !isNeeded
+}
+
+/** True for a call that can show doubt. */
+function isBrief({ policy }: RequestContext): boolean {
+  return policy?.needs === undefined
 }
 
 /** With `timeoutMs`, a node is down only if it has failed. */
@@ -49,19 +54,19 @@ async function wait(
   const watches = slow
     .filter(({ peer }) => !sources.fillsGap(peer, ready))
     .map((source) => {
-      const silentMs = Math.max(0, measureSilence(source, usualMs))
+      const silentMs = Math.max(0, measureSilence(source, usualMs, init))
       const limitMs = chooseLimit(source, sources, silentMs, signal)
       return { source, limitMs, lagMs: 0, wasOver: false }
     })
   const stopChecking = every(CHECK_MS, () => {
     for (const watch of watches.filter(({ source }) => source.arrival)) {
       const { source, limitMs, wasOver } = watch
-      const silentMs = measureSilence(source, usualMs)
+      const silentMs = measureSilence(source, usualMs, init)
       // The time on a slow link is not the node's. Asking a round trip early has the answer in time.
       const isSuspect = silentMs >= Math.max(0, Math.min(limitMs, GRACE_MS) - usualMs)
       const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
-      watch.wasOver = watch.lagMs >= limitMs || isTooBusy(source.peer, init)
+      watch.wasOver = watch.lagMs >= limitMs || (isBrief(init) && isTooBusy(source.peer, init))
       // If our own thread was blocked, the answer may be waiting behind the first check.
       if (wasOver && watch.wasOver) {
         source.error ??= lagOf(source.peer).toError(limitMs)
@@ -79,13 +84,13 @@ async function wait(
 }
 
 /** Probes the nodes that failed or were left behind, also by a call that was aborted or that found its messages elsewhere. */
-function review({ all }: SourceSet): void {
+function review({ all, init }: SourceSet): void {
   const answered = all.filter(({ page }) => page)
   const usualMs = findUsualMs(answered)
   for (const source of answered.length > 0 ? all : []) {
     const { peer, arrival, failure, isLate } = source
     const lag = lagOf(peer)
-    const silentMs = arrival && !failure ? measureSilence(source, usualMs) : 0
+    const silentMs = arrival && !failure ? measureSilence(source, usualMs, init) : 0
     const hasFailed = failure && judge(failure.error) === 'later'
     if (hasFailed && !isLate) {
       lag.fail(failure.error)
@@ -103,23 +108,27 @@ function findUsualMs(answered: readonly Source[]): number {
   return Math.min(...answered.map(({ answerMs }) => answerMs))
 }
 
-/** True if the call does not wait for a node that says "too many requests". If no other node is better off, it does. */
+/** True if a node says "too many requests" more than this call puts up with, and another node is better off. */
 function isTooBusy(peer: ServicePeer, init: FailuresInit): boolean {
-  const isBrief = init.policy?.needs === undefined
-  const isBusy = isBrief
+  const isBusy = isBrief(init)
     ? Number(peer.retryAfterMs) > 0
     : peer.pace?.keepsRefusing === true && init.timeoutMs === undefined
   return isBusy && !inListedOrder(candidatesOf(init)).every(isBehind)
 }
 
 /** Returns for how long a node has been silent since its answer was due. Otherwise, two equally slow nodes would push each other out. */
-function measureSilence({ peer, running, askedAtMs }: Source, usualMs: number): number {
+function measureSilence(
+  { peer, running, askedAtMs }: Source,
+  usualMs: number,
+  init: FailuresInit
+): number {
   const { deadline } = running
   if (Number(peer.retryAfterMs) > 0) {
     deadline.allow()
   }
-  // A dial counts as progress while it is on time, but not at a node that has just refused one.
-  const movedAtMs = peer.isRedialing ? -Infinity : deadline.movedAtMs(Infinity)
+  // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing.
+  const movedAtMs =
+    peer.isRedialing || isTooBusy(peer, init) ? -Infinity : deadline.movedAtMs(Infinity)
   return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs, peer.reachedAtMs ?? -Infinity)
 }
 
@@ -132,7 +141,7 @@ function chooseLimit(
 ): number {
   const { init, ready } = sources
   const leftMs = Deadline.timeLeftMs(signal)
-  if (init.policy?.needs === undefined || isDown(peer, init)) {
+  if (isBrief(init) || isDown(peer, init)) {
     return Math.min(GRACE_MS, silentMs + leftMs / 2)
   }
   if (init.timeoutMs === undefined) {

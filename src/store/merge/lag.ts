@@ -1,4 +1,4 @@
-import { monotonicNowWithSleep as now } from '../../base/lib/async/clock.ts'
+import { monotonicNow, monotonicNowWithSleep as now } from '../../base/lib/async/clock.ts'
 import { isRateLimit, judge } from '../../base/lib/verdict.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { TimeoutError } from '../../errors.ts'
@@ -65,7 +65,8 @@ export class Lag {
     this.#dueAtMs = askedAtMs + usualMs
     try {
       await this.#peer.probe?.()
-      this.ms = now() - this.#dueAtMs
+      const sinceDialMs = monotonicNow() - (this.#peer.reachedAtMs ?? -Infinity)
+      this.ms = Math.min(now() - this.#dueAtMs, sinceDialMs)
     } catch (error) {
       this.fail(error as Error)
       if (judge(error) === 'later' && !isRateLimit(error)) {
