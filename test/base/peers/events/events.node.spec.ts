@@ -269,19 +269,21 @@ describe('the events of a light node', () => {
     })
   }
 
-  it('name a slow node whose request another one has answered', async () => {
-    const { libp2p, port } = await startScriptedNode(NETWORK)
-    await libp2p.handle(STORE_QUERY_3_PROTOCOL, () => {})
-    const slow = `/ip4/127.0.0.1/tcp/${port}/ws`
-    const { logger, notes } = recordLogger()
-    const node = await HOSTS.mini({ serviceNodes: [slow], logger })
-    resources.add(() => node.close())
-    await node.ready('store')
-    node.addServiceNode(await startService())
-    await new StoreClient(node).last(CRITERIA, 1)
-    await waitFor('the warning', () => notes().some((line) => line.includes('"store"')))
-    expect(notes().join('\n')).to.match(new RegExp(`is slow.*${slow}.*"store"`))
-  })
+  for (const sameHistory of [false, true]) {
+    it(`name a slow node whose request another one has answered${sameHistory ? ', with sameHistory' : ''}`, async () => {
+      const { libp2p, port } = await startScriptedNode(NETWORK)
+      await libp2p.handle(STORE_QUERY_3_PROTOCOL, () => {})
+      const slow = `/ip4/127.0.0.1/tcp/${port}/ws`
+      const { logger, notes } = recordLogger()
+      const node = await HOSTS.mini({ serviceNodes: [slow], logger, sameHistory })
+      resources.add(() => node.close())
+      await node.ready('store')
+      node.addServiceNode(await startService())
+      await new StoreClient(node).page(CRITERIA)
+      await waitFor('the warning', () => notes().some((line) => line.includes('"store"')))
+      expect(notes().join('\n')).to.match(new RegExp(`is slow.*${slow}.*"store"`))
+    })
+  }
 
   it('tell the time in the queue from the time at the node', async () => {
     const address = await startService({ authorize: () => sleep(30, true) })
