@@ -4,8 +4,9 @@ import { expect } from 'chai'
 import { createKey, formatKey } from 'waku-light/encryption'
 import { findPort } from '../../scripts/lib/ports.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { closedPort } from '../node/helpers/raw-server.ts'
 import { cleanUp, command, createFolder, parseLines, start, startNode, TOPIC } from './command.ts'
-import { startAnswering } from './scripted-service.ts'
+import { startAnswering, startLosingFirstMessage } from './scripted-service.ts'
 
 function startLines(node: string, args: string[] = [], environment = {}) {
   const stdin = new PassThrough()
@@ -116,6 +117,15 @@ describe('waku-light pub --lines', () => {
     running.stdin.end()
     expect(await running.ended).to.include({ code: 0 })
     expect(await readHistory(url)).to.equal('before\nduring\nafter\n')
+  })
+
+  it('sends a lost line again while the first node is down [slow]', async () => {
+    const down = `ws://127.0.0.1:${await closedPort()}`
+    const { address, timestamps } = await startLosingFirstMessage()
+    const running = startLines(down, ['-n', address])
+    running.stdin.end('one\n')
+    expect([(await running.ended).code, ...running.results()]).to.deep.equal([0, '1 published'])
+    expect(timestamps.size).to.equal(2)
   })
 
   it('gives up on a failing node once the input has ended [slow]', async () => {

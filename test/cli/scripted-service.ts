@@ -4,6 +4,7 @@ import {
   decodeFilterSubscribeRequest,
   decodeLightPushRequest,
   decodeStoreQueryRequest,
+  decodeWakuMessage,
   encodeFilterSubscribeResponse,
   encodeLightPushResponse,
   encodeStoreQueryResponse,
@@ -51,6 +52,28 @@ export async function startAnswering(
     })
   }
   return node.address
+}
+
+/** Starts a node with an empty store that drops every push of its first message without an answer, and accepts all others. */
+export async function startLosingFirstMessage() {
+  const node = await startScriptedNode({ clusterId: 66, shards: [0] })
+  onCleanUp(() => node.stop())
+  const timestamps = new Set<bigint | undefined>()
+  await node.libp2p.handle(LIGHT_PUSH_3_PROTOCOL, async (stream) => {
+    const frames = lpStream(stream)
+    const { requestId, message } = decodeLightPushRequest((await frames.read()).subarray())
+    if (timestamps.add(decodeWakuMessage(message!).timestamp).size > 1) {
+      await frames.write(encodeLightPushResponse({ requestId, statusCode: 200, relayPeerCount: 1 }))
+    }
+    await stream.close()
+  })
+  await node.libp2p.handle(STORE_QUERY_3_PROTOCOL, async (stream) => {
+    const frames = lpStream(stream)
+    const { requestId } = decodeStoreQueryRequest((await frames.read()).subarray(), 100)
+    await frames.write(encodeStoreQueryResponse({ requestId, statusCode: 200, messages: [] }))
+    await stream.close()
+  })
+  return { address: node.address, timestamps }
 }
 
 /** Starts a store node with messages of 300 bytes. It is ready long before a database would be filled. It ignores all criteria. */

@@ -2,8 +2,10 @@ import { once } from 'node:events'
 import type { Stream } from '@libp2p/interface'
 import { expect } from 'chai'
 import { TimeoutError } from 'waku-light/errors'
+import { StoreClient } from 'waku-light/store'
 import type { PeerRequest } from '../../src/base/peers/service-peers.ts'
 import { encodeNegotiation } from '../../src/node/multistream.ts'
+import { startHistoryNode, TOPIC } from '../helpers/history-node.ts'
 import { SlowLink } from '../helpers/slow-link.ts'
 import { caught } from './helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode } from './helpers/light-node.ts'
@@ -94,6 +96,28 @@ describe('optimistic protocol negotiation', () => {
     const node = await startLightNode(addresses, { socket })
     await Promise.all(node.servicePeers.candidates().map(({ peerId }) => askEcho(node, { peerId })))
     expect(takeTurns()).to.deep.equal([2, 2])
+  })
+
+  it('takes two round trips for a first page from two nodes with a socket to each', async () => {
+    const histories = [await startHistoryNode(3), await startHistoryNode(0)]
+    try {
+      const both = await Promise.all(
+        histories.map(({ address }) =>
+          behindTurns({ address, port: Number(address.split('/')[4]) })
+        )
+      )
+      const addresses = both.map(({ address }) => address)
+      const socket = await Promise.all(addresses.map(openSocket))
+      const takeTurns = () => both.map(({ proxy }) => proxy.takeTurns())
+      takeTurns()
+      const network = { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
+      const node = await startLightNode(addresses, { socket, network })
+      const page = await new StoreClient(node).page({ contentTopics: [TOPIC] })
+      expect(takeTurns()).to.deep.equal([2, 2])
+      expect([page.messages.length, page.completeness]).to.deep.equal([3, 'complete'])
+    } finally {
+      await Promise.all(histories.map((history) => history.close()))
+    }
   })
 
   it("stays optimistic if the app's socket has died unnoticed [slow]", async () => {

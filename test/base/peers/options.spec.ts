@@ -183,6 +183,7 @@ describe('the options of service peers', () => {
       [{ dialTimeout: 1 }, 'dialTimeoutMs'],
       [{ network: { clusterId: 1, shards: [0], maxMessageSize: 1 } }, 'maxMessageBytes'],
       [{ allowPrivateAddresses: 'false' }, 'true or false, not a string'],
+      [{ sameHistory: 'false' }, 'true or false, not a string'],
       [{ discover: 'false' }, 'true or false, not a string']
     ] as const) {
       expect(() => settingsOf(options))
