@@ -48,7 +48,11 @@ describe('a fleet of service nodes on one PostgreSQL', () => {
     const addresses = fleet.map(({ address }) => address)
     const first = number % fleet.length
     const serviceNodes = [...addresses.slice(first), ...addresses.slice(0, first)]
-    const client = await createLightNode({ serviceNodes, allowPrivateAddresses: true })
+    const client = await createLightNode({
+      serviceNodes,
+      sameHistory: true,
+      allowPrivateAddresses: true
+    })
     clients.push(client)
     return client
   }

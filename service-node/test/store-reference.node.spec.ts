@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { formatPubsubTopic } from 'waku-light/internal'
 import { toPubsubTopic } from 'waku-light/message'
-import { createLightNode, type LightNode } from 'waku-light/node'
+import { createLightNode, type LightNode, type LightNodeOptions } from 'waku-light/node'
 import { StoreClient, type StoreProgress } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { collect, messageAt } from '../../test/helpers/collect.ts'
@@ -34,9 +34,14 @@ describe('StoreClient with reference nodes', () => {
     return node
   }
 
-  async function connect(): Promise<StoreClient> {
+  async function connect(options?: LightNodeOptions): Promise<StoreClient> {
     const serviceNodes = nodes.map(({ address }) => address)
-    light = await createLightNode({ network: NETWORK, serviceNodes, allowPrivateAddresses: true })
+    light = await createLightNode({
+      network: NETWORK,
+      serviceNodes,
+      allowPrivateAddresses: true,
+      ...options
+    })
     return new StoreClient(light)
   }
 
@@ -56,14 +61,13 @@ describe('StoreClient with reference nodes', () => {
     })
   }
 
-  it('queries a second node when the first does not answer, and prefers it from then on', async () => {
+  it('queries a second node with the same history when the first does not answer, and prefers it from then on', async () => {
     const [silent] = [await start(), await start()]
-    const client = await connect()
+    const client = await connect({ sameHistory: true })
     const criteria = { contentTopics: [CONTENT_TOPIC] }
     await client.last(criteria, 1, { peerId: silent.peerId }) // makes it the preferred node
     silent.answer(STORE_QUERY_3_PROTOCOL, () => undefined)
-    // The first call gives up on it at the start. At the end, both ask it in vain to confirm that there is no more.
-    for (const failed of [[silent.peerId, silent.peerId], [silent.peerId]]) {
+    for (const failed of [[silent.peerId], []]) {
       const failures: string[] = []
       const onProgress = ({ type, detail }: StoreProgress): void => {
         if (type === 'store:peer-failed') {
@@ -73,6 +77,22 @@ describe('StoreClient with reference nodes', () => {
       expect(await collect(client.query(criteria, { onProgress }))).to.have.length(3)
       expect(failures).to.deep.equal(failed)
     }
+  })
+
+  it('delivers the history of the second node when the first does not answer, and then throws [slow]', async () => {
+    const [silent] = [await start(), await start()]
+    silent.answer(STORE_QUERY_3_PROTOCOL, () => undefined)
+    const client = await connect()
+    const delivered: unknown[] = []
+    const read = async (): Promise<void> => {
+      for await (const message of client.query({ contentTopics: [CONTENT_TOPIC] })) {
+        delivered.push(message)
+      }
+    }
+    const error = await failureOf(read())
+    expect(error).to.include({ code: 'ERR_INCOMPLETE_HISTORY' })
+    expect(error.message).to.include(silent.peerId)
+    expect(delivered).to.have.length(3)
   })
 
   const unfit: Record<string, Partial<ReferenceNodeOptions>> = {

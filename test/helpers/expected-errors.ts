@@ -1,5 +1,4 @@
 // Hides the errors that specs deliberately throw in listeners from the console, and the warnings about their small or old timestamps.
-// The warning about a spare node follows any failover, and `spare-nodes.node.spec.ts` checks when it is printed.
 const { error: print, warn } = console
 
 console.error = (...values: readonly unknown[]): void => {
@@ -12,9 +11,7 @@ console.warn = (...values: readonly unknown[]): void => {
   const [text] = values
   if (
     typeof text !== 'string' ||
-    !/seconds, but a bigint is read as|timestamp differs from this device's clock|read from a node other than the first/.test(
-      text
-    )
+    !/seconds, but a bigint is read as|timestamp differs from this device's clock/.test(text)
   ) {
     warn(...values)
   }

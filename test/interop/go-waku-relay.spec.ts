@@ -162,36 +162,46 @@ describe('go-waku: relay', () => {
       ['our node', 'go-waku'],
       ['go-waku', 'our node']
     ] as const) {
-      it(`continues at ${staying} if ${leaving} goes away while history is read`, async () => {
-        const { go, ours, pushToGo, readOurs } = await joinPair('tcp', 'our node')
-        const contentTopic = freshTopic()
-        const sent = await publishAll(pushToGo, makeMessages(contentTopic, COUNT, now()))
-        const hashes = sent.map(({ hash }) => hash)
-        await go.archived(hashes)
-        await waitFor('all are there', async () => {
-          return (await read(readOurs, contentTopic)).length === COUNT
-        })
+      for (const sameHistory of [false, true]) {
+        it(`continues at ${staying} if ${leaving} goes away while history is read, with sameHistory ${sameHistory}`, async () => {
+          const { go, ours, pushToGo, readOurs } = await joinPair('tcp', 'our node')
+          const contentTopic = freshTopic()
+          const sent = await publishAll(pushToGo, makeMessages(contentTopic, COUNT, now()))
+          const hashes = sent.map(({ hash }) => hash)
+          await go.archived(hashes)
+          await waitFor('all are there', async () => {
+            return (await read(readOurs, contentTopic)).length === COUNT
+          })
 
-        const addresses = [addressOf(ours, 'ws'), go.wsAddress]
-        const serviceNodes = leaving === 'our node' ? addresses : addresses.reverse()
-        const reader = resources.add(await createLightNode({ serviceNodes, network: NETWORK }))
-        const pages = new StoreClient(reader).queryPages(
-          { contentTopics: [contentTopic] },
-          { pageLimit: 7 }
-        )
-        const protocols = new Set<string>()
-        const found: string[] = []
-        for await (const { messages, protocol } of pages) {
-          if (protocols.size === 0) {
-            await (leaving === 'our node' ? ours : go).close()
+          const addresses = [addressOf(ours, 'ws'), go.wsAddress]
+          const serviceNodes = leaving === 'our node' ? addresses : addresses.reverse()
+          const reader = resources.add(
+            await createLightNode({ serviceNodes, network: NETWORK, sameHistory })
+          )
+          const pages = new StoreClient(reader).queryPages(
+            { contentTopics: [contentTopic] },
+            { pageLimit: 7 }
+          )
+          const protocols = new Set<string>()
+          const found: string[] = []
+          let end: string | undefined
+          for await (const { messages, protocol, completeness } of pages) {
+            if (protocols.size === 0) {
+              await (leaving === 'our node' ? ours : go).close()
+            }
+            protocols.add(protocol)
+            end = completeness
+            found.push(...hashesOf(messages))
           }
-          protocols.add(protocol)
-          found.push(...hashesOf(messages))
-        }
-        expect(protocols.size).to.equal(2)
-        expect(found).to.have.members(hashes)
-        expect(found).to.have.lengthOf(COUNT)
-      })
+          if (sameHistory) {
+            expect(protocols.size).to.equal(2)
+          } else {
+            expect(end).to.equal('unverifiable')
+          }
+          expect(found).to.have.members(hashes)
+          expect(found).to.have.lengthOf(COUNT)
+        })
+      }
     }
   })
 

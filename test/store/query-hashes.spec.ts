@@ -159,12 +159,14 @@ describe('StoreClient.queryHashes', () => {
     }
   })
 
-  it('supports parallel() but not sources()', async () => {
+  it('supports parallel() and sources(1), but not more sources', async () => {
     const client = new StoreClient(new FakePeers([archivePeer(filled())]))
-    const found = await collect(client.queryHashes(CRITERIA, { strategy: parallel(2) }))
-    expect(hashesOf(found)).to.deep.equal(all)
+    for (const strategy of [parallel(2), sources(1)]) {
+      const found = await collect(client.queryHashes(CRITERIA, { strategy }))
+      expect(hashesOf(found)).to.deep.equal(all)
+    }
     await failureOf('ERR_UNSUPPORTED', () =>
-      collect(client.queryHashes(CRITERIA, { strategy: sources(1) }))
+      collect(client.queryHashes(CRITERIA, { strategy: sources(2) }))
     )
   })
 

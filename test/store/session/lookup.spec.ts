@@ -227,19 +227,18 @@ describe('StoreClient.has', () => {
 
 describe('StoreClient, lookups', () => {
   it('waits for a connection before it chooses a node', async () => {
-    const peers = new FakePeers([archivePeer(new Archive(), 'one')])
-    const calls: string[] = []
-    const candidates = peers.candidates.bind(peers)
+    const peers = new FakePeers(
+      ['unconnected', 'connected'].map((id) => archivePeer(new Archive(), id))
+    )
+    let candidates = peers.candidates()
     Object.assign(peers, {
       waitForConnection: async () => {
-        calls.push('waitForConnection')
+        await Promise.resolve()
+        candidates = candidates.toReversed()
       },
-      candidates: () => {
-        calls.push('candidates')
-        return candidates()
-      }
+      candidates: () => candidates
     })
     await new StoreClient(peers).has([new Uint8Array(32)])
-    expect(calls).to.deep.equal(['waitForConnection', 'candidates'])
+    expect(peers.requests.map(({ peerId }) => peerId)).to.deep.equal(['connected'])
   })
 })
