@@ -223,11 +223,11 @@ function summarize(
       `the history is incomplete: the node returned ${damagedCount} corrupt ${damagedCount === 1 ? 'entry' : 'entries'}`
     )
   } else if (unverifiable?.protocol === STORE_QUERY_3.protocol) {
-    terminal.warn(
-      dropped.size > 0
-        ? 'the history may be incomplete because one of the first two nodes that serve the shard failed'
-        : 'the history may be incomplete because the nodes might not serve all of the queried shards'
-    )
+    if (dropped.size === 0) {
+      terminal.warn(
+        'the history may be incomplete because the nodes might not serve all of the queried shards'
+      )
+    }
   } else if (unverifiable !== undefined) {
     terminal.warn(
       `the node returned no ${count === 0 ? '' : 'more '}messages, but it uses an old store protocol in which a failure looks the same as an empty result`

@@ -65,6 +65,23 @@ describe('the recipes for reading history', () => {
     expect([shown, notes]).to.deep.equal([texts(0, 45), ['There are no older messages.']])
   })
 
+  it('says at the end if any page was unverifiable', async () => {
+    const pages = [
+      { messages: [], older: 'cursor', completeness: 'unverifiable' },
+      { messages: [], completeness: 'complete' }
+    ]
+    const notes: string[] = []
+    const loadOlder = await run(`${readRecipe(GUIDE, 'loadOlder')}\nreturn loadOlder`, {
+      store: { page: () => pages.shift() },
+      contentTopics: [TOPIC],
+      show: (note: string) => notes.push(note),
+      prepend: () => {}
+    })
+    await loadOlder()
+    await loadOlder()
+    expect(notes).to.deep.equal(['Some messages may be missing.'])
+  })
+
   it('continues after a reload, whether the last visit failed in the middle or read to the end', async () => {
     const node = closeLater(await startHistoryNode(20, { maxPageLimit: 2 }))
     const saved = new Map<string, string>()

@@ -1,5 +1,5 @@
 import { monotonicNow, monotonicNowWithSleep as now } from '../../base/lib/async/clock.ts'
-import { isRateLimit, judge } from '../../base/lib/verdict.ts'
+import { judge } from '../../base/lib/verdict.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { TimeoutError } from '../../errors.ts'
 
@@ -30,7 +30,8 @@ export class Lag {
   get ms(): number {
     const isCurrent =
       this.#ms === Infinity ? this.#peer.isUnresponsive : now() < this.#measuredAtMs + TRUSTED_MS
-    return Math.max(isCurrent ? this.#ms : 0, now() - this.#dueAtMs)
+    this.#ms = isCurrent ? this.#ms : 0
+    return Math.max(this.#ms, now() - this.#dueAtMs)
   }
 
   set ms(ms: number) {
@@ -69,7 +70,7 @@ export class Lag {
       this.ms = Math.min(now() - this.#dueAtMs, sinceDialMs)
     } catch (error) {
       this.fail(error as Error)
-      if (judge(error) === 'later' && !isRateLimit(error)) {
+      if (judge(error) === 'later') {
         this.#peer.demote?.('silent')
       }
     }

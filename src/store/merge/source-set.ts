@@ -1,5 +1,5 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
+import { MAX_HEDGED_NODES, OVERTAKEN } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isForbiddenSomewhere, isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
@@ -16,7 +16,7 @@ import {
   servesTopic,
   toStatedTopics
 } from '../../base/peers/shards.ts'
-import { hasErrorCode } from '../../errors.ts'
+import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
@@ -314,6 +314,9 @@ export class SourceSet {
       report(this.#init.onProgress, { type: 'store:peer-failed', detail })
     }
     source.failure = { error, after: this.position.last?.time }
+    if (source.isLate) {
+      source.running.deadline.abort(new ConnectionError(OVERTAKEN)) // The log then names the node.
+    }
     await source.running.close()
   }
 }
