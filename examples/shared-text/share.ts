@@ -1,5 +1,7 @@
 // Everything in this page that deals with Waku.
+
 import { bytes, type Channel, type ChannelOptions, openChannel } from 'waku-light/channel'
+import { hasErrorCode } from 'waku-light/errors'
 import * as Y from 'yjs'
 
 export interface Options extends Pick<ChannelOptions<unknown>, 'connect' | 'storage'> {
@@ -34,8 +36,9 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
   }
   /** Sends the whole document if a newcomer could not build it from the recent messages. */
   async function sendSnapshot(recent = new Y.Doc()): Promise<void> {
-    await channel.synced().catch((error) => {
-      if (error.code !== 'ERR_INCOMPLETE_HISTORY') throw error // The other node needs snapshots too.
+    await channel.synced().catch((error: unknown) => {
+      // While the first node is down, the other one still needs snapshots.
+      if (!hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) throw error
     })
     for (const { data, sentAt, status, reason } of channel.messages) {
       if ((!reason || status === 'sending') && Date.now() - sentAt.getTime() < keptMs)

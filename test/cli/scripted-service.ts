@@ -62,7 +62,7 @@ export async function startLosingFirstMessage() {
   await node.libp2p.handle(LIGHT_PUSH_3_PROTOCOL, async (stream) => {
     const frames = lpStream(stream)
     const { requestId, message } = decodeLightPushRequest((await frames.read()).subarray())
-    if (timestamps.add(decodeWakuMessage(message!).timestamp).size > 1) {
+    if (timestamps.add(decodeWakuMessage(message).timestamp).size > 1) {
       await frames.write(encodeLightPushResponse({ requestId, statusCode: 200, relayPeerCount: 1 }))
     }
     await stream.close()

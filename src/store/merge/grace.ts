@@ -59,11 +59,11 @@ async function wait(
       return { source, limitMs, lagMs: 0, wasOver: false }
     })
   const stopChecking = every(CHECK_MS, () => {
-    for (const watch of watches.filter(({ source }) => source.arrival)) {
+    for (const watch of watches.filter(({ source }) => source.isPending)) {
       const { source, limitMs, wasOver } = watch
       const silentMs = measureSilence(source, usualMs, init)
-      // The time on a slow link is not the node's. Asking a round trip early has the answer in time.
-      const isSuspect = silentMs >= Math.max(0, Math.min(limitMs, GRACE_MS) - usualMs)
+      // The time on a slow link is not the node's.
+      const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       watch.wasOver = watch.lagMs >= limitMs || (isBrief(init) && isTooBusy(source.peer, init))
@@ -79,7 +79,7 @@ async function wait(
   await Promise.race([overdue.promise, ...arrivals]).finally(stopChecking)
   for (const { source, lagMs } of watches) {
     const lag = lagOf(source.peer)
-    lag.ms = source.arrival === undefined ? lagMs : Math.max(lag.ms, lagMs)
+    lag.ms = source.isPending ? Math.max(lag.ms, lagMs) : lagMs
   }
 }
 
@@ -88,9 +88,9 @@ function review({ all, init }: SourceSet): void {
   const answered = all.filter(({ page }) => page)
   const usualMs = findUsualMs(answered)
   for (const source of answered.length > 0 ? all : []) {
-    const { peer, arrival, failure, isLate } = source
+    const { peer, isPending, failure, isLate } = source
     const lag = lagOf(peer)
-    const silentMs = arrival && !failure ? measureSilence(source, usualMs, init) : 0
+    const silentMs = isPending && !failure ? measureSilence(source, usualMs, init) : 0
     const hasFailed = failure && judge(failure.error) === 'later'
     if (hasFailed && !isLate) {
       lag.fail(failure.error)
@@ -99,7 +99,7 @@ function review({ all, init }: SourceSet): void {
     }
     const mayProbe = !peer.pace?.isLimited || peer.pace.keepsRefusing
     if ((hasFailed || silentMs >= BRIEF_MS) && mayProbe) {
-      void lag.probe(usualMs)
+      lag.probe(usualMs).catch(() => {})
     }
   }
 }

@@ -26,7 +26,8 @@ async function* findAll(
   rest: Map<string, Uint8Array>
 ): AsyncGenerator<readonly StoredMessage[]> {
   if (rest.size === 0 || countListed(init) < MERGED_NODES) {
-    return yield* lookUp(init, [...rest.values()])
+    yield* lookUp(init, [...rest.values()])
+    return
   }
   async function* begin({ peerId, signal }: WalkInit): AsyncGenerator<MessagePage> {
     for await (const messages of lookUp({ ...init, peerId, signal }, [...rest.values()])) {

@@ -128,9 +128,9 @@ export function advance(
   last: LastDelivered | undefined
 ): LastDelivered | undefined {
   const version = { protocol, sortKey: (message: StoredMessage) => message }
-  // A missing node may be an old one.
-  if (isStrict(init, protocol) && !missing?.length) {
-    return toLastDelivered(messages, version, last, init.forward)
+  if (isStrict(init, protocol)) {
+    const maxHashes = missing?.length ? MAX_RECENT_HASHES : undefined // A missing node may be an old one.
+    return toLastDelivered(messages, version, last, init.forward, maxHashes)
   }
   const time = messages.findLast(({ timestamp }) => timestamp)?.timestamp
   const ties = messages.filter(({ timestamp }) => time && timestamp === time).flatMap(toCopies)

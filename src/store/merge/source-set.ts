@@ -1,5 +1,5 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import { MAX_HEDGED_NODES, OVERTAKEN } from '../../base/lib/async/hedge.ts'
+import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isForbiddenSomewhere, isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
@@ -16,7 +16,7 @@ import {
   servesTopic,
   toStatedTopics
 } from '../../base/peers/shards.ts'
-import { ConnectionError, hasErrorCode } from '../../errors.ts'
+import { hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
@@ -85,7 +85,8 @@ export class SourceSet {
   get ready(): Source[] {
     const mayBeEmpty = this.#options.mode === 'look-up'
     return this.live.filter(
-      ({ arrival, role, queue }) => !arrival && (mayBeEmpty || !(role === 'extra' && queue.isDone))
+      ({ isPending, role, queue }) =>
+        !isPending && (mayBeEmpty || !(role === 'extra' && queue.isDone))
     )
   }
 
@@ -137,7 +138,7 @@ export class SourceSet {
   async fill(signal: AbortSignal | undefined): Promise<void> {
     const { mode, patience } = this.#options
     for (;;) {
-      await this.#dropFailed()
+      this.#dropFailed()
       signal?.throwIfAborted()
       this.#add()
       const { live } = this
@@ -152,7 +153,7 @@ export class SourceSet {
       for (const source of live.filter(({ reserve }) => reserve <= (asksEarly ? 0.5 : 0))) {
         source.requestPage()
       }
-      const slow = live.filter(({ arrival }) => arrival)
+      const slow = live.filter(({ isPending }) => isPending)
       if (slow.length > 0) {
         await (this.ready.length > 0 ? patience.wait(slow, this, signal) : this.#waitForFirst())
       } else if (this.#match()) {
@@ -219,7 +220,7 @@ export class SourceSet {
         const source = this.#open(peer, isExtra ? 'extra' : this.#chooseRole(peer))
         if (patience.skips?.(peer, this)) {
           source.isLate = true
-          void this.#drop(source, lagOf(peer).toError(GRACE_MS))
+          this.#drop(source, lagOf(peer).toError(GRACE_MS))
         }
       }
     }
@@ -251,7 +252,7 @@ export class SourceSet {
     }
     const source = new Source(init, this.#options.strategy, peer, role)
     const earlier = this.#find(peer)
-    void earlier?.running.close()
+    earlier?.stop()
     this.all = [...this.all.filter((one) => one !== earlier), source]
     return source
   }
@@ -284,7 +285,7 @@ export class SourceSet {
     await Promise.race([...arrivals, ...adding]).finally(() => waiting.abort(null))
   }
 
-  async #dropFailed(): Promise<void> {
+  #dropFailed(): void {
     for (const source of this.live) {
       const { error, peer, role } = source
       if (error === undefined || !this.all.includes(source)) {
@@ -302,21 +303,18 @@ export class SourceSet {
         this.live.forEach((one) => this.#open(one.peer, 'sends'))
       } else {
         reportFault(this.#init, source, error)
-        await this.#drop(source, error)
+        this.#drop(source, error)
       }
     }
   }
 
-  async #drop(source: Source, error: Error): Promise<void> {
+  #drop(source: Source, error: Error): void {
     // A node's walk reports all other failures itself.
     if (source.isLate || (hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'source')) {
       const detail = { peerId: source.peerId, error }
       report(this.#init.onProgress, { type: 'store:peer-failed', detail })
     }
     source.failure = { error, after: this.position.last?.time }
-    if (source.isLate) {
-      source.running.deadline.abort(new ConnectionError(OVERTAKEN)) // The log then names the node.
-    }
-    await source.running.close()
+    source.stop()
   }
 }

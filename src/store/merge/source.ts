@@ -1,8 +1,9 @@
 import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { OVERTAKEN } from '../../base/lib/async/hedge.ts'
 import { isSame } from '../../base/lib/bytes.ts'
 import { causeOf } from '../../base/lib/verdict.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
-import { hasErrorCode } from '../../errors.ts'
+import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import type { MessagePage, RejectedEntry } from '../model/page.ts'
 import { toListingVersions } from '../session/look-up.ts'
 import { RecentHashes, toKey } from '../session/verification.ts'
@@ -97,6 +98,10 @@ export class Source {
     return { peerId, state, lackedCount, since, failure }
   }
 
+  get isPending(): boolean {
+    return this.arrival !== undefined
+  }
+
   /** The share of the latest page that has yet to be merged. Infinity if no page follows. */
   get reserve(): number {
     const count = this.queue.rest.length + this.#listed.length
@@ -148,6 +153,14 @@ export class Source {
     const rejected = this.#rejected
     this.#rejected = []
     return rejected
+  }
+
+  /** Aborts its request. The log then names a node that was late. */
+  stop(): void {
+    if (this.isLate) {
+      this.running.deadline.abort(new ConnectionError(OVERTAKEN))
+    }
+    this.running.close().catch(() => {})
   }
 
   #receive(page: MessagePage): void {
