@@ -302,6 +302,36 @@ describe('several listed nodes, in a simulation', () => {
         expect(bytesFrom(0) + bytesFrom(1)).to.be.below(320_000)
       })
     }
+
+    it('misses no node in 40 pages at once over 400 kbit/s [slow]', async () => {
+      const { store, run } = await start([ALL, ALL], { link: { kbit: 400 } })
+      const pages = await run(Promise.all(Array.from({ length: 40 }, () => store.page(HISTORY))))
+      expect(pages.flatMap(({ missingPeerIds = [] }) => missingPeerIds)).to.deep.equal([])
+    })
+
+    it('does not take the handshake of a far node for silence [slow]', async () => {
+      const { store, run } = await start([newest(30), ALL], {}, ({ link }) =>
+        link.distancesMs.set(1, 190)
+      )
+      expect(summarize(await run(walk(store)))).to.equal('130 complete')
+    })
+
+    it('lets a position that lacks a slow node wait for it [slow]', async () => {
+      const { network, store, run } = await start([newest(30), ALL])
+      network.delaysMs.set(1, 2_000)
+      const before = await run(walk(store))
+      expect(summarize(before)).to.equal('30 unverifiable')
+      const { position } = before.at(-1)!
+      expect(summarize(await run(walk(store, { position })))).to.equal('130 complete')
+    })
+
+    it('does not count the redial of a node that refuses as progress [slow]', async () => {
+      const { missingWithin } = await start([ALL, ALL], {}, (world) => {
+        world.link.distancesMs.set(1, 150)
+        FAULTS.down(world, 1, OUTAGE_MS)
+      })
+      expect(await missingWithin(0, 1_600)).to.deep.equal([1])
+    })
   })
 
   describe('page and queryPages', () => {

@@ -123,7 +123,7 @@ function measureSilence(
   init: FailuresInit
 ): number {
   const { deadline } = running
-  if (Number(peer.retryAfterMs) > 0) {
+  if (Number(peer.retryAfterMs) > 0 || peer.pace?.isWorkingOff) {
     deadline.allow()
   }
   // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing.

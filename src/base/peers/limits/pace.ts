@@ -23,6 +23,9 @@ const BACKGROUND_PLACES = 256
 /** A success renews the deadlines of the requests behind it at most this often, in milliseconds. */
 const RENEW_MS = 500
 
+/** From this many running requests on, one of them may be slow only because of the others. */
+const BURST_REQUESTS = 4
+
 /** What a request asks of a {@link Pace}. */
 export interface Ticket {
   /** From {@link takePlace}. A retry that keeps its place goes before later requests. @default a new one */
@@ -100,6 +103,7 @@ export class Pace {
   /** The last useful work of the requests that have ended. */
   #workedAtMs = -Infinity
   #renewedAtMs = -Infinity
+  #answeredAtMs = -Infinity
 
   constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
     this.#maxRunning = maxRunning
@@ -135,6 +139,11 @@ export class Pace {
   /** True from a refusal until the node takes a request again. */
   get isPausing(): boolean {
     return this.#limit.isPausing
+  }
+
+  /** True while the node is working off a burst of requests, one answer after the other. */
+  get isWorkingOff(): boolean {
+    return this.running >= BURST_REQUESTS && monotonicNow() - this.#answeredAtMs < RENEW_MS
   }
 
   /** See {@link RateLimit.keepsRefusing}. */
@@ -298,6 +307,7 @@ export class Pace {
           request.deadline?.judge(error === undefined)
         }
         if (error === undefined) {
+          this.#answeredAtMs = monotonicNow()
           this.#limit.count()
           this.#window += WINDOW_GROWTH
           this.renewBehind(request.place)
