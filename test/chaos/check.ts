@@ -81,10 +81,11 @@ function checkEntry(
 function checkWalk(walk: WalkRecord, messages: ReadonlyMap<string, KnownMessage>): string[] {
   const { name, delivered, end, held, completeSources, count, isForward } = walk
   const found: string[] = []
-  const once = new Set(delivered)
-  if (once.size < delivered.length) {
-    found.push(`${name}: delivers ${delivered.length - once.size} messages twice`)
+  const repeatCount = delivered.length - new Set(delivered).size
+  if (repeatCount > 0) {
+    found.push(`${name}: delivers ${repeatCount} messages twice`)
   }
+  const once = new Set([...delivered, ...(walk.repeatable ?? [])])
   for (const hash of once) {
     const message = messages.get(hash)
     if (message === undefined) {

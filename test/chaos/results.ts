@@ -50,6 +50,8 @@ export interface WalkRecord {
   readonly order?: 'hash' | 'digest' | 'time'
   /** In order of delivery. */
   readonly delivered: readonly string[]
+  /** What it delivered without a listed node before it was resumed. These may come again, and are not in `delivered`. */
+  readonly repeatable?: readonly string[]
   readonly end: WalkEnd
   /** Contents of the archives before it started. */
   readonly held: Archives

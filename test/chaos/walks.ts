@@ -54,6 +54,9 @@ class ChaosWalk {
   readonly #criteria: Criteria
   readonly #isForward: boolean
   readonly #delivered: string[] = []
+  /** How many of those came before the walk first went on without a listed node. */
+  #sureCount = 0
+  readonly #repeatable: string[] = []
   /** Nodes that answered; includes undefined if one is unknown. */
   readonly #peers = new Set<string | undefined>()
   readonly #choices: StrategyChoice[] = []
@@ -81,6 +84,7 @@ class ChaosWalk {
         break
       }
       resumed++
+      this.#repeatable.push(...this.#delivered.splice(this.#sureCount))
     }
     const isMerged = this.#choices.some((choice) => choice.isMerged)
     const [only] = this.#peers
@@ -90,6 +94,7 @@ class ChaosWalk {
       isForward: this.#isForward,
       order: isMerged ? 'time' : this.#client.isLegacy ? 'digest' : 'hash',
       delivered: this.#delivered,
+      repeatable: this.#repeatable,
       end,
       completeSources: isMerged ? this.#completeSources : isFromOneNode ? [only] : [],
       resumed
@@ -177,13 +182,20 @@ class ChaosWalk {
     for (const message of this.#isForward ? messages : [...messages].reverse()) {
       recordDelivered(this.#world, this.#name, message, this.#delivered)
     }
-    this.#position = position
+    this.#moveTo(position)
     this.#peers.add(peerId)
+  }
+
+  /** Only a position of version 3 lacks a node, and may go back. */
+  #moveTo(position: string): void {
+    const [version] = JSON.parse(Buffer.from(position, 'base64url').toString()) as [number]
+    this.#position = position
+    this.#sureCount = version === 3 ? this.#sureCount : this.#delivered.length
   }
 
   #toEnd(error: unknown, signal: AbortSignal): WalkEnd {
     if (hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
-      this.#position = error.position
+      this.#moveTo(error.position)
       return 'threw'
     }
     if (!signal.aborted && error !== undefined) {
