@@ -1,4 +1,4 @@
-// The declarations leave out `@internal` members. These are the ones that our other packages use.
+// The declarations leave out internal members. These are the ones that our other packages use.
 
 import type { ServicePeer } from '../base/peers/service-peers.ts'
 import { hasErrorCode } from '../errors.ts'

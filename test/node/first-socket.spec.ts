@@ -16,6 +16,8 @@ const { WebSocket: Platform } = globalThis
 const DOWN = 'ws://127.0.0.1:1/'
 /** How long a socket waits for its dial. */
 const UNUSED_MS = 20_000
+/** If the first node takes longer than this, as on a busy machine, a light node dials the second by itself. */
+const HEAD_START_MS = 250
 
 for (const host of HOST_NAMES) {
   describe(`the first socket, on the host ${host}`, () => {
@@ -189,7 +191,7 @@ for (const host of HOST_NAMES) {
         for (const socket of [[], [null], [closed], [await openSocket(spare)]]) {
           const creating = createWith(socket)
           expect(ownUrls()).to.deep.equal([urlOf(address)])
-          await (await creating).dial(address)
+          await withHeldTimers([HEAD_START_MS], async () => await (await creating).dial(address))
           expect(own.splice(0)).to.have.length(1)
         }
       })
@@ -206,12 +208,12 @@ for (const host of HOST_NAMES) {
       })
 
       it('is closed if its node is not dialed in time', async () => {
-        await withHeldTimers([UNUSED_MS], async (timers) => {
+        await withHeldTimers([UNUSED_MS, HEAD_START_MS], async (timers) => {
           const [first, second] = await openBoth()
           const node = await createWith([first, second])
           await node.dial(address)
           expect(second.readyState).to.equal(Platform.OPEN)
-          timers.expire()
+          timers.expire(UNUSED_MS)
           await reaches(second, Platform.CLOSED)
           await readBoth(node)
           expect(ownUrls()).to.deep.equal([urlOf(spare)])
@@ -230,13 +232,15 @@ for (const host of HOST_NAMES) {
       })
 
       it('serves only the first of two light nodes', async () => {
-        const sockets = await openBoth()
-        const [first, second] = await Promise.all([createWith(sockets), createWith(sockets)])
-        await readBoth(first)
-        await first.close()
-        await allClose(sockets)
-        await readBoth(second)
-        expect(ownUrls()).to.deep.equal([urlOf(address), urlOf(spare)])
+        await withHeldTimers([HEAD_START_MS], async () => {
+          const sockets = await openBoth()
+          const [first, second] = await Promise.all([createWith(sockets), createWith(sockets)])
+          await readBoth(first)
+          await first.close()
+          await allClose(sockets)
+          await readBoth(second)
+          expect(ownUrls()).to.deep.equal([urlOf(address), urlOf(spare)])
+        })
       })
 
       it('is closed if a later one leads to the same node', async () => {

@@ -143,15 +143,16 @@ async function exchangeOptimistically(
   request: PeerRequest,
   deadline: Deadline
 ): Promise<PeerResponse> {
-  const openedAtMs = monotonicNow()
+  let sentAtMs = 0
   const onAgreed = (): void => {
-    linkOf(connection).measureAnswer(openedAtMs)
+    linkOf(connection).measureAnswer(sentAtMs)
     request.onDelivery?.('accepted')
   }
   for (const protocol of optimistic.sortProtocols(request.protocols)) {
     const { stream, state } = await withTypedErrors(connection, [protocol], deadline.signal, () =>
       optimistic.open(protocol, deadline.signal, onAgreed)
     )
+    sentAtMs = monotonicNow()
     try {
       return await exchangeOnStream(connection, stream, 'new', request, deadline)
     } catch (error) {

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { monotonicNow } from '../../../../src/base/lib/async/clock.ts'
 import { Deadline, delay, withDeadline } from '../../../../src/base/lib/async/deadline.ts'
 import { Link, type Transfer } from '../../../../src/base/peers/transport/link.ts'
 import { useFakeClock } from '../../../helpers/fake-clock.ts'
@@ -81,6 +82,29 @@ describe('a default time limit', () => {
     ])
     expect(slow).to.equal('done')
     expect(silent).to.include({ code: 'ERR_TIMEOUT' })
+  })
+})
+
+describe('data that arrives well within a round trip of a request', () => {
+  useFakeClock({ mode: 'auto' })
+
+  it('is a sign of life only if a ping was on its way, since no other can get ahead of the answer', async () => {
+    const isExcused = async (isPinging: boolean) => {
+      const link = new Link({ ping: () => new Promise(() => {}) })
+      const { promise: answer, resolve } = Promise.withResolvers<void>()
+      const askedAtMs = monotonicNow()
+      await delay(100)
+      link.measureAnswer(askedAtMs)
+      link.ping(isPinging)
+      const carrying = link.carry(new Deadline(), () => answer, { isLarge: true })
+      await delay(40)
+      link.hear(20)
+      const isBusy = link.busyUntilMs > monotonicNow() + LIMIT_MS
+      resolve()
+      await carrying
+      return isBusy
+    }
+    expect([await isExcused(false), await isExcused(true)]).to.deep.equal([false, true])
   })
 })
 
