@@ -21,6 +21,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/connections.md': [
     CONNECTS,
     CONNECTS,
+    CONNECTS,
     { append: 'retryButton.onclick(); await node.close()', shows: /closed/ },
     {},
     {},
