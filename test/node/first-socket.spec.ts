@@ -168,6 +168,9 @@ for (const host of HOST_NAMES) {
       const openBoth = () => Promise.all([openSocket(), openSocket(spare)])
       const allClose = (sockets: WebSocket[]) =>
         Promise.all(sockets.map((socket) => reaches(socket, Platform.CLOSED)))
+      /** For a test that counts sockets. */
+      const withoutHeadStart = (run: () => Promise<void>) => () =>
+        withHeldTimers([HEAD_START_MS], run)
       const ownUrls = () => own.map(({ url }) => url)
       async function readBoth(node: LightNode) {
         const filter = { contentTopics: ['/first-socket/1/a/plain'] }
@@ -176,36 +179,45 @@ for (const host of HOST_NAMES) {
         expect(node.connectedPeers).to.have.members([idOf(address), idOf(spare)])
       }
 
-      it('serves each node, in any order, and closes with the light node', async () => {
-        const [first, second] = [await openSocket(), startSocket(spare)]
-        const node = await createWith([second, null, first, undefined])
-        await readBoth(node)
-        expect(own).to.deep.equal([])
-        await node.close()
-        await allClose([first, second])
-      })
-
-      it('is opened early only to the first node, if the app has none that works', async () => {
-        const closed = await openSocket(spare)
-        closed.close()
-        for (const socket of [[], [null], [closed], [await openSocket(spare)]]) {
-          const creating = createWith(socket)
-          expect(ownUrls()).to.deep.equal([urlOf(address)])
-          await withHeldTimers([HEAD_START_MS], async () => await (await creating).dial(address))
-          expect(own.splice(0)).to.have.length(1)
-        }
-      })
-
-      it('is replaced if the second node closes it before its dial, or during the handshake', async () => {
-        for (const hasClosed of [true, false]) {
-          const sockets = await openBoth()
-          const node = await createWith(sockets)
-          sockets[1].send(Uint8Array.of(4, 1, 2, 3, 10))
-          if (hasClosed) await reaches(sockets[1], Platform.CLOSED)
+      it(
+        'serves each node, in any order, and closes with the light node',
+        withoutHeadStart(async () => {
+          const [first, second] = [await openSocket(), startSocket(spare)]
+          const node = await createWith([second, null, first, undefined])
           await readBoth(node)
-          expect(own.splice(0).map(({ url }) => url)).to.deep.equal([urlOf(spare)])
-        }
-      })
+          expect(own).to.deep.equal([])
+          await node.close()
+          await allClose([first, second])
+        })
+      )
+
+      it(
+        'is opened early only to the first node, if the app has none that works',
+        withoutHeadStart(async () => {
+          const closed = await openSocket(spare)
+          closed.close()
+          for (const socket of [[], [null], [closed], [await openSocket(spare)]]) {
+            const creating = createWith(socket)
+            expect(ownUrls()).to.deep.equal([urlOf(address)])
+            await (await creating).dial(address)
+            expect(own.splice(0)).to.have.length(1)
+          }
+        })
+      )
+
+      it(
+        'is replaced if the second node closes it before its dial, or during the handshake',
+        withoutHeadStart(async () => {
+          for (const hasClosed of [true, false]) {
+            const sockets = await openBoth()
+            const node = await createWith(sockets)
+            sockets[1].send(Uint8Array.of(4, 1, 2, 3, 10))
+            if (hasClosed) await reaches(sockets[1], Platform.CLOSED)
+            await readBoth(node)
+            expect(own.splice(0).map(({ url }) => url)).to.deep.equal([urlOf(spare)])
+          }
+        })
+      )
 
       it('is closed if its node is not dialed in time', async () => {
         await withHeldTimers([UNUSED_MS, HEAD_START_MS], async (timers) => {
@@ -231,8 +243,9 @@ for (const host of HOST_NAMES) {
         })
       })
 
-      it('serves only the first of two light nodes', async () => {
-        await withHeldTimers([HEAD_START_MS], async () => {
+      it(
+        'serves only the first of two light nodes',
+        withoutHeadStart(async () => {
           const sockets = await openBoth()
           const [first, second] = await Promise.all([createWith(sockets), createWith(sockets)])
           await readBoth(first)
@@ -241,7 +254,7 @@ for (const host of HOST_NAMES) {
           await readBoth(second)
           expect(ownUrls()).to.deep.equal([urlOf(address), urlOf(spare)])
         })
-      })
+      )
 
       it('is closed if a later one leads to the same node', async () => {
         const [earlier, later] = [await openSocket(), await openSocket()]
@@ -262,17 +275,20 @@ for (const host of HOST_NAMES) {
         }
       })
 
-      it('is left alone, like the others, if one entry is wrong', async () => {
-        const sockets = await openBoth()
-        const unlisted = await caught(create({ socket: sockets }))
-        expect(unlisted.message).to.include(urlOf(spare)).and.include(urlOf(address))
-        const noSocket = await caught(createWith([...sockets, urlOf(spare) as never]))
-        for (const error of [unlisted, noSocket]) {
-          expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'socket' })
-        }
-        await readBoth(await createWith(sockets))
-        expect(own).to.deep.equal([])
-      })
+      it(
+        'is left alone, like the others, if one entry is wrong',
+        withoutHeadStart(async () => {
+          const sockets = await openBoth()
+          const unlisted = await caught(create({ socket: sockets }))
+          expect(unlisted.message).to.include(urlOf(spare)).and.include(urlOf(address))
+          const noSocket = await caught(createWith([...sockets, urlOf(spare) as never]))
+          for (const error of [unlisted, noSocket]) {
+            expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'socket' })
+          }
+          await readBoth(await createWith(sockets))
+          expect(own).to.deep.equal([])
+        })
+      )
 
       it('serves the second node if the first address is refused', async () => {
         const serviceNodes = [`${urlOf(address)}p2p/16Uiu2`, spare]
