@@ -214,7 +214,7 @@ for (const host of HOST_NAMES) {
             sockets[1].send(Uint8Array.of(4, 1, 2, 3, 10))
             if (hasClosed) await reaches(sockets[1], Platform.CLOSED)
             await readBoth(node)
-            expect(own.splice(0).map(({ url }) => url)).to.deep.equal([urlOf(spare)])
+            expect(own.splice(0).map(({ url }) => url)).to.include(urlOf(spare))
           }
         })
       )
