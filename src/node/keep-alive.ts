@@ -1,6 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { after, type Cancel, monotonicNow } from '../base/lib/async/clock.ts'
-import { linkOf } from '../base/peers/transport/link.ts'
+import { type Link, linkOf } from '../base/peers/transport/link.ts'
 import { ConnectionError, TimeoutError } from '../errors.ts'
 
 /** Options of {@link KeepAlive}. */
@@ -9,7 +10,12 @@ export interface KeepAliveOptions {
   readonly intervalMs: number
   /** How long a ping may go without any data in return, unless the link is busy, in milliseconds. */
   readonly timeoutMs: number
+  /** Resolves when a new socket to an address has opened, and keeps that for the next dial unless the signal is aborted. */
+  readonly openSocket?: (address: Multiaddr, signal: AbortSignal) => Promise<unknown> | undefined
 }
+
+/** Silent connections are compared with new sockets after this share of a ping's timeout. */
+const SUSPECT_SHARE = 0.2
 
 /**
  * Finds dead connections. Pings a connection that has been silent for a while, or whose {@link Link} asks for it. Aborts it if nothing
@@ -18,6 +24,8 @@ export interface KeepAliveOptions {
 export class KeepAlive {
   readonly #options: KeepAliveOptions
   readonly #connections = new Set<Connection>()
+  /** The connections that are being compared with a new socket, and how to close that. */
+  readonly #suspects = new Map<Connection, AbortController>()
 
   constructor(options: KeepAliveOptions) {
     this.#options = options
@@ -29,6 +37,7 @@ export class KeepAlive {
     const link = linkOf(connection)
     const startedAtMs = monotonicNow()
     let cancel: Cancel | undefined
+    let cancelSuspicion: Cancel | undefined
     /** Milliseconds until the next ping, or until the current one has failed, if nothing is received before. */
     const dueInMs = (): number => {
       const lastMs = Math.max(startedAtMs, link.heardAtMs, link.pingedAtMs)
@@ -50,13 +59,26 @@ export class KeepAlive {
       cancel?.()
       cancel = after(dueInMs(), onDue)
     }
+    const suspect = (isPinging: boolean): void => {
+      cancelSuspicion?.()
+      if (!isPinging) {
+        this.#suspects.get(connection)?.abort()
+        this.#suspects.delete(connection)
+      } else if (this.#connections.size > 1) {
+        cancelSuspicion = after(SUSPECT_SHARE * timeoutMs, () => this.#compareWithNewSockets())
+      }
+    }
     link.mayPing = intervalMs < Infinity
-    link.onPing = (error) => (error === undefined ? schedule() : connection.abort(error))
+    link.onPing = (error) => {
+      suspect(link.isPinging)
+      return error === undefined ? schedule() : connection.abort(error)
+    }
     this.#connections.add(connection)
     connection.addEventListener('close', () => {
       this.#connections.delete(connection)
       link.onPing = undefined
       cancel?.()
+      suspect(false)
     })
     schedule()
   }
@@ -66,6 +88,38 @@ export class KeepAlive {
     for (const connection of this.#connections) {
       linkOf(connection).ping(true)
       linkOf(connection).onPing?.() // An earlier ping may be due sooner now.
+    }
+  }
+
+  /**
+   * If several nodes fall silent at once, the device has either lost its network for a moment, or moved to another one. Only in the second
+   * case does a new socket open before a ping is answered. One silent node proves nothing, since it may be sending a large live message.
+   */
+  #compareWithNewSockets(): void {
+    const { timeoutMs, openSocket } = this.#options
+    const sinceMs = monotonicNow() - SUSPECT_SHARE * timeoutMs
+    const links = [...this.#connections].map((connection) => ({
+      connection,
+      link: linkOf(connection)
+    }))
+    const isSilent = ({ isPinging, heardAtMs, busyUntilMs }: Link): boolean =>
+      isPinging && heardAtMs <= sinceMs && busyUntilMs <= monotonicNow()
+    const silent = links.filter(({ link }) => isSilent(link))
+    if (silent.length < 2 || links.some(({ link }) => link.heardAtMs > sinceMs)) {
+      return
+    }
+    for (const { connection, link } of silent.filter(
+      (one) => !this.#suspects.has(one.connection)
+    )) {
+      const unwanted = new AbortController()
+      this.#suspects.set(connection, unwanted)
+      const onOpen = (): void => {
+        if (isSilent(link)) {
+          this.#suspects.delete(connection)
+          connection.abort(new TimeoutError('ping', Math.ceil(monotonicNow() - link.pingedAtMs)))
+        }
+      }
+      openSocket?.(connection.remoteAddr, unwanted.signal)?.then(onOpen, () => {})
     }
   }
 }

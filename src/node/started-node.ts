@@ -72,7 +72,8 @@ export class StartedNode implements LightNode {
     this.peerId = host.peerId.toString()
     this.#keepAlive = new KeepAlive({
       intervalMs: timings.pingIntervalMs,
-      timeoutMs: timings.pingTimeoutMs
+      timeoutMs: timings.pingTimeoutMs,
+      openSocket: sockets.prepare
     })
     this.#reconnector = new Reconnector({
       peers: servicePeers,

@@ -36,6 +36,7 @@ function createTcpSupport(): TcpSupport | undefined {
 function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
   const wires = new Set<MultiaddrConnection>()
   return {
+    ...webSockets,
     transport: (components) => {
       const transport = webSockets.transport(components)
       const dialWebSocket = transport.dial.bind(transport)

@@ -91,6 +91,48 @@ describe('a link that dies, in a simulation', () => {
     })
   }
 
+  for (const host of ['mini', 'libp2p'] as const) {
+    for (const forMs of [0, 600_000]) {
+      it(`delays a query at two nodes by less than 2.5 s${forMs ? ' after a sleep' : ''}, on ${host}`, async () => {
+        const { node, store } = await start({ host, nodeCount: 2, keepsDeadConnections: false })
+        addHistory(6, 100)
+        await endOf(() => store.page(criteria))
+        await world.clock.pass(3_000)
+        world.apply({ kind: 'sleep', forMs })
+        const diedAtMs = performance.now()
+        const endedAtMs = await endOf(async () =>
+          expect(await collect(store.query(criteria))).to.have.length(6)
+        )
+        expect(endedAtMs - diedAtMs).to.be.below(2_500)
+        expect(world.link.sockets).to.have.length(4)
+        await world.waitFor(node.close(), 10_000)
+      })
+    }
+  }
+
+  it('is not mistaken for a link that is congested for three seconds', async () => {
+    const { node, store } = await start({ nodeCount: 2 })
+    await endOf(() => store.page(criteria))
+    await world.clock.pass(3_000)
+    const sockets = [...world.link.sockets]
+    sockets.forEach(({ record }) => world.link.distancesMs.set(record.node, 1_500))
+    await endOf(() => store.count(criteria))
+    await world.clock.pass(1_000)
+    expect(world.link.sockets).to.have.length(4)
+    expect(world.link.sockets.filter(({ isAlive }) => isAlive)).to.deep.equal(sockets)
+    await world.waitFor(node.close(), 10_000)
+  })
+
+  it('is not suspected if only one node is silent', async () => {
+    const { node, store } = await start({ nodeCount: 2 })
+    await endOf(() => store.page(criteria))
+    await world.clock.pass(3_000)
+    world.link.distancesMs.set(1, 1_200)
+    await endOf(() => store.count(criteria))
+    expect(world.link.sockets.map(({ isAlive }) => isAlive)).to.deep.equal([true, true])
+    await world.waitFor(node.close(), 10_000)
+  })
+
   it('delays the next page of a query by less than 15 s', async () => {
     const { node, store } = await start()
     addHistory(6, 100)

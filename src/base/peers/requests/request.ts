@@ -114,6 +114,9 @@ async function exchangeOnBestStream(
   if (optimistic !== undefined) {
     return await exchangeOptimistically(connection, optimistic, request, deadline)
   }
+  if (hooksOf(connection).optimisticStreams !== undefined) {
+    linkOf(connection).ping() // The connection has been silent, as after a sleep, or has lost a request.
+  }
   const stream = await negotiate(connection, request, deadline)
   return await exchangeOnStream(connection, stream, 'negotiated', request, deadline)
 }
