@@ -303,6 +303,41 @@ describe('several listed nodes, in a simulation', () => {
       })
     }
 
+    it('does not make a page wait for a download over 400 kbit/s [slow]', async () => {
+      const { world, network, store, run, missingWithin } = await start([ALL, ALL], {
+        link: { kbit: 400 }
+      })
+      for (let index = 0; index < 40; index++) {
+        network.publish(ROOM, new Uint8Array(60_000), ageOf(index))
+      }
+      const download = collect(store.query({ contentTopics: [ROOM] }))
+      await world.clock.pass(8_000)
+      expect(await missingWithin(1_000, 2_000)).to.deep.equal([0])
+      expect(await missingWithin(0, 600)).to.deep.equal([0])
+      for (let count = 0; count < 10; count++) {
+        await world.clock.pass(2_700)
+        await missingWithin(0, 2_000)
+      }
+      expect(await run(download)).to.have.length(40)
+      expect(await missingWithin(0, 400)).to.deep.equal([])
+    })
+
+    it('misses no node if a slow link carries several large pages at once [slow]', async () => {
+      const { network, store, run } = await start([ALL, ALL], { link: { kbit: 1_000 } })
+      for (let index = 0; index < 45; index++) {
+        network.publish(ROOM, new Uint8Array(20_000), ageOf(index))
+      }
+      const criteria = { contentTopics: [ROOM] }
+      const read = (options: WalkOptions) =>
+        collect(store.queryPages(criteria, { pageLimit: 10, ...options })).then(summarize)
+      expect(await run(read({ strategy: parallel(4) }))).to.equal('45 complete')
+      const later = setting.world.clock.sleep(1_000).then(() => read({}))
+      expect(await run(Promise.all([read({}), later]))).to.deep.equal([
+        '45 complete',
+        '45 complete'
+      ])
+    })
+
     it('misses no node in 40 pages at once over 400 kbit/s [slow]', async () => {
       const { store, run } = await start([ALL, ALL], { link: { kbit: 400 } })
       const pages = await run(Promise.all(Array.from({ length: 40 }, () => store.page(HISTORY))))

@@ -6,6 +6,7 @@ import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import type { FailuresInit } from '../session/failover.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
+import type { WalkInit } from '../walk/strategy.ts'
 import { DOWN_MS, GRACE_MS, isBehind, lagOf } from './lag.ts'
 import type { Source } from './source.ts'
 import type { Patience, SourceSet } from './source-set.ts'
@@ -24,10 +25,17 @@ export function needsFirst(init: RequestContext): boolean {
   return init.policy?.needs === 'first' && inListedOrder(candidatesOf(init)).length > 1
 }
 
+/** True if a call that can show doubt should neither ask a node for messages nor wait long for it, because of another call's download. */
+export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
+  return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading === true
+}
+
 function skips(peer: ServicePeer, sources: SourceSet): boolean {
   const { init } = sources
   if (isBrief(init)) {
-    return lagOf(peer).ms >= GRACE_MS || isTooBusy(peer, init)
+    const lag = lagOf(peer)
+    lag.isStuck &&= peer.isDownloading === true
+    return lag.ms >= GRACE_MS || (lag.isStuck && isOccupied(peer, init)) || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
   return isDown(peer, init) && !isNeeded
@@ -66,11 +74,17 @@ async function wait(
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
-      watch.wasOver = watch.lagMs >= limitMs || (isBrief(init) && isTooBusy(source.peer, init))
+      const isStuck =
+        source.role === 'lists' &&
+        isOccupied(source.peer, init) &&
+        monotonicNow() - source.askedAtMs - usualMs >= Math.max(limitMs, usualMs)
+      watch.wasOver =
+        watch.lagMs >= limitMs || isStuck || (isBrief(init) && isTooBusy(source.peer, init))
       // If our own thread was blocked, the answer may be waiting behind the first check.
       if (wasOver && watch.wasOver) {
         source.error ??= lagOf(source.peer).toError(limitMs)
         source.isLate = true
+        lagOf(source.peer).isStuck = isStuck
         overdue.resolve()
       }
     }
@@ -97,7 +111,7 @@ function review({ all, init }: SourceSet): void {
     } else if (silentMs > lag.ms) {
       lag.ms = silentMs
     }
-    const mayProbe = !peer.pace?.isLimited || peer.pace.keepsRefusing
+    const mayProbe = !peer.isDownloading && (!peer.pace?.isLimited || peer.pace.keepsRefusing)
     if ((hasFailed || silentMs >= BRIEF_MS) && mayProbe) {
       lag.probe(usualMs).catch(() => {})
     }

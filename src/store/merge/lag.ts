@@ -14,6 +14,8 @@ const TRUSTED_MS = 60_000
 
 /** How much later than the other listed node a node answers. All reads of a light node share it. */
 export class Lag {
+  /** True if a read has given up on the node because of a download. That is no lag, since it ends with the download. */
+  isStuck = false
   readonly #peer: ServicePeer
   #ms = 0
   #measuredAtMs = -Infinity

@@ -22,6 +22,7 @@ import { reportFault } from '../session/failover.ts'
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
 import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
 import type { WalkInit, WalkStrategy } from '../walk/strategy.ts'
+import { isOccupied } from './grace.ts'
 import { GRACE_MS, isBehind, lagOf } from './lag.ts'
 import { type Role, Source } from './source.ts'
 
@@ -202,7 +203,11 @@ export class SourceSet {
     // The node that is opened first sends the messages.
     const needed = peers
       .filter((peer) => listed.includes(peer))
-      .sort((a, b) => Number(isBehind(a)) - Number(isBehind(b)))
+      .sort(
+        (a, b) =>
+          Number(isBehind(a)) - Number(isBehind(b)) ||
+          Number(isOccupied(a, this.#init)) - Number(isOccupied(b, this.#init))
+      )
     const order = [...needed, ...(mode === 'all' ? [] : inListedOrder(peers)), ...peers]
     const least = isExtra ? this.live.length + 1 : 1
     const isWanted = (peer: ServicePeer): boolean => {

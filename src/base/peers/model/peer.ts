@@ -155,6 +155,10 @@ export class PeerService implements Work {
     return this.#peer.reachedAtMs
   }
 
+  get isDownloading(): boolean {
+    return this.link?.isDownloading === true
+  }
+
   recheck(once?: Probe): void {
     this.silence.recheck(once)
   }
