@@ -74,10 +74,12 @@ async function wait(
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
+      // A call that is a download itself would gain little, and two of them would push each other's nodes out.
       const isStuck =
         source.role === 'lists' &&
+        usualMs < GRACE_MS &&
         isOccupied(source.peer, init) &&
-        monotonicNow() - source.askedAtMs - usualMs >= Math.max(limitMs, usualMs)
+        monotonicNow() - source.askedAtMs - usualMs >= limitMs
       watch.wasOver =
         watch.lagMs >= limitMs || isStuck || (isBrief(init) && isTooBusy(source.peer, init))
       // If our own thread was blocked, the answer may be waiting behind the first check.
