@@ -9,7 +9,11 @@ import { withCountedTimers } from './helpers/caught.ts'
 import { closeMemoryConnections, connectInMemory } from './helpers/memory-connection.ts'
 
 /** Monitors a connection whose traffic and answers to pings are controlled by the test. */
-function setUp(intervalMs: number, timeoutMs = 60_000) {
+function setUp(
+  intervalMs: number,
+  timeoutMs = 60_000,
+  keepAlive = new KeepAlive({ intervalMs, timeoutMs })
+) {
   let pings = 0
   let asked = Promise.withResolvers<PromiseWithResolvers<void>>()
   const aborted = Promise.withResolvers<Error>()
@@ -27,7 +31,6 @@ function setUp(intervalMs: number, timeoutMs = 60_000) {
     await answer.promise
   }
   Object.assign(connection, { muxer: { ping } })
-  const keepAlive = new KeepAlive({ intervalMs, timeoutMs })
   const link = linkOf(connection)
   const closed = new Promise((resolve) => target.addEventListener('close', resolve))
   keepAlive.watch(connection)
@@ -161,6 +164,40 @@ describe('KeepAlive', () => {
     expect(first).to.equal(dead)
     await slow.aborted
     expect(performance.now() - startedAt).to.be.above(50_000)
+  })
+
+  describe('with two silent connections', () => {
+    function setUpBoth() {
+      const sockets: PromiseWithResolvers<void>[] = []
+      const openSocket = () => sockets[sockets.push(Promise.withResolvers()) - 1]!.promise
+      const keepAlive = new KeepAlive({ intervalMs: 20_000, timeoutMs: 5_000, openSocket })
+      const [first, second] = [setUp(0, 0, keepAlive), setUp(0, 0, keepAlive)]
+      return { keepAlive, first, second, sockets }
+    }
+
+    it('replaces only one that is still silent when its new socket opens', async () => {
+      const { keepAlive, first, second, sockets } = setUpBoth()
+      await delay(2_000)
+      keepAlive.check()
+      await delay(1_500)
+      expect(sockets).to.have.length(2)
+      first.hear()
+      sockets.forEach(({ resolve }) => resolve())
+      expect(await second.aborted).to.include({ code: 'ERR_TIMEOUT', timeoutMs: 1_500 })
+      expect(await Promise.race([first.aborted, delay(1_000)])).to.equal(undefined)
+      await first.aborted
+    })
+
+    it('opens no socket while an upload explains the silence', async () => {
+      const { first, second, sockets } = setUpBoth()
+      for (const test of [first, second]) {
+        test.request(150_000)
+        ;(await test.asked()).resolve()
+      }
+      await delay(10_000)
+      expect([first.pings(), second.pings(), sockets]).to.deep.equal([2, 2, []])
+      await Promise.all([first.aborted, second.aborted])
+    })
   })
 
   it('waits for only one of many uploads on a link that was fast, long enough for 50 kbit/s', async () => {

@@ -1,8 +1,10 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
+import { webSockets } from '@libp2p/websockets'
+import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
 import { WebSocket as PackageSocket, WebSocketServer } from 'ws'
-import { createSocket } from '../../src/node/websockets.ts'
+import { closingWebSockets, createSocket } from '../../src/node/websockets.ts'
 import { caught, withCountedTimers } from './helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, nextChange, startLightNode } from './helpers/light-node.ts'
 import { startBlackHole, startProxy, stopRawServers } from './helpers/raw-server.ts'
@@ -127,6 +129,18 @@ describe('closingWebSockets', () => {
       await hole.until(0)
     })
   }
+
+  it('prepares a socket for a WebSocket address only, and closes one that is not wanted', async () => {
+    const hole = await startBlackHole('websocket')
+    const address = multiaddr(`/ip4/127.0.0.1/tcp/${hole.port}`)
+    const { prepare } = closingWebSockets(webSockets())
+    const unwanted = new AbortController()
+    expect(prepare(address, unwanted.signal)).to.equal(undefined)
+    await prepare(address.encapsulate('/ws'), unwanted.signal)
+    expect(hole.open()).to.equal(1)
+    unwanted.abort()
+    await hole.until(0)
+  })
 
   it('uses a global dispatcher that the app sets right after it has called createLightNode', async () => {
     const service = await startScriptedNode()

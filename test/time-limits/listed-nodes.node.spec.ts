@@ -320,20 +320,34 @@ describe('several listed nodes, in a simulation', () => {
       }
       expect(await run(download)).to.have.length(40)
       expect(await missingWithin(0, 400)).to.deep.equal([])
+      world.link.kbit = 10_000
+      const quick = collect(store.query({ contentTopics: [ROOM] }))
+      for (let count = 0; count < 3; count++) {
+        await world.clock.pass(250)
+        expect(await missingWithin(0, 1_000)).to.deep.equal([])
+      }
+      await run(quick)
     })
 
     it('misses no node if a slow link carries several large pages at once [slow]', async () => {
       const { network, store, run } = await start([ALL, ALL], { link: { kbit: 1_000 } })
+      const album = '/nodes/1/album/bin'
       for (let index = 0; index < 45; index++) {
         network.publish(ROOM, new Uint8Array(20_000), ageOf(index))
       }
-      const criteria = { contentTopics: [ROOM] }
-      const read = (options: WalkOptions) =>
-        collect(store.queryPages(criteria, { pageLimit: 10, ...options })).then(summarize)
-      expect(await run(read({ strategy: parallel(4) }))).to.equal('45 complete')
-      const later = setting.world.clock.sleep(1_000).then(() => read({}))
-      expect(await run(Promise.all([read({}), later]))).to.deep.equal([
-        '45 complete',
+      for (let index = 0; index < 20; index++) {
+        network.publish(album, new Uint8Array(140_000), ageOf(index))
+      }
+      const read = (topic: string, options?: WalkOptions) =>
+        collect(store.queryPages({ contentTopics: [topic] }, { pageLimit: 15, ...options })).then(
+          summarize
+        )
+      expect(await run(read(ROOM, { strategy: parallel(4), pageLimit: 10 }))).to.equal(
+        '45 complete'
+      )
+      const later = setting.world.clock.sleep(2_000).then(() => read(ROOM))
+      expect(await run(Promise.all([read(album), later]))).to.deep.equal([
+        '20 complete',
         '45 complete'
       ])
     })

@@ -25,7 +25,10 @@ export function needsFirst(init: RequestContext): boolean {
   return init.policy?.needs === 'first' && inListedOrder(candidatesOf(init)).length > 1
 }
 
-/** True if a call that can show doubt should neither ask a node for messages nor wait long for it, because of another call's download. */
+/**
+ * True if a call that can show doubt should neither ask a node for messages nor wait long for it, because the node is sending a download.
+ * The ranges of `parallel` share one node on purpose.
+ */
 export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
   return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading === true
 }
