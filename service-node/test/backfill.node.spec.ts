@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
+import { StoreClient } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
 import {
@@ -48,15 +49,28 @@ async function startPeer(
   return { node, database, hashes, link, peers: [await link.relay(node.multiaddrs[0]!)] }
 }
 
+async function countRequests(peer: ServiceNode, protocol = '/waku-light/store-late/1') {
+  return (await metric(peer, `waku_requests_total\\{protocol="${protocol}",status="200"\\}`)) || 0
+}
+
 /** Waits until a node with {@link QUICKLY} has had the time for several more comparisons. */
-async function waitForComparisons(
-  peer: ServiceNode,
-  protocol = '/waku-light/store-late/1'
-): Promise<void> {
-  const name = `waku_requests_total\\{protocol="${protocol}",status="200"\\}`
-  const count = async () => (await metric(peer, name)) || 0
-  const before = await count()
-  await waitFor('more requests', async () => (await count()) > before + 4)
+async function waitForComparisons(peer: ServiceNode, protocol?: string): Promise<void> {
+  const before = await countRequests(peer, protocol)
+  await waitFor('more requests', async () => (await countRequests(peer, protocol)) > before + 4)
+}
+
+/** Counts the hashes that the nodes in this process list from now on. */
+function countListedHashes(): { count: number } {
+  const listed = { count: 0 }
+  const { queryHashes } = StoreClient.prototype
+  StoreClient.prototype.queryHashes = async function* (this: StoreClient, ...args) {
+    for await (const key of queryHashes.apply(this, args)) {
+      listed.count++
+      yield key
+    }
+  }
+  resources.add(() => Object.assign(StoreClient.prototype, { queryHashes }))
+  return listed
 }
 
 async function countIn(database: string): Promise<number> {
@@ -293,11 +307,18 @@ describe('fetching older history', () => {
     const old = await startPeer(3_000, {}, { resume: QUICKLY, logger })
     const node = await start({ database: newFile(), peers: old.peers, resume: QUICKLY })
     await reaches(node, 3_000)
+    const listed = countListedHashes()
     await old.node.connect(node.multiaddrs[0]!)
     await waitFor('the log', () => lines.some((line) => line.includes('finished fetching')))
+    expect(listed.count).to.be.at.least(3_000)
+    listed.count = 0
+    // The old node now rests ten times as long as it has compared. On a busy machine, the polls of that time outweigh a list.
+    const asked = await countRequests(node)
+    await waitFor('the end of the rest', async () => (await countRequests(node)) > asked)
     const before = old.link.bytes.up + old.link.bytes.down
     await Promise.all([waitForComparisons(node), waitForComparisons(old.node)])
     expect(old.link.bytes.up + old.link.bytes.down - before).to.be.below(3_000 * 36)
+    expect(listed.count).to.equal(0)
   })
 
   it('tells no stranger about the history of a restricted node', async () => {
