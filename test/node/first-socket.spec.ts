@@ -18,6 +18,8 @@ const DOWN = 'ws://127.0.0.1:1/'
 const UNUSED_MS = 20_000
 /** If the first node takes longer than this, as on a busy machine, a light node dials the second by itself. */
 const HEAD_START_MS = 250
+/** A light node opens another socket if a handshake or a ping takes five seconds, as it can on a busy machine. */
+const PATIENT = { dialTimeoutMs: Infinity, pingTimeoutMs: Infinity }
 
 for (const host of HOST_NAMES) {
   describe(`the first socket, on the host ${host}`, () => {
@@ -57,7 +59,7 @@ for (const host of HOST_NAMES) {
     }
     async function create(options: LightNodeOptions) {
       const network = { clusterId: services.clusterId, shards: services.shards }
-      const node = await HOSTS[host]({ serviceNodes: [address], network, ...options })
+      const node = await HOSTS[host]({ serviceNodes: [address], network, ...PATIENT, ...options })
       nodes.push(node)
       return node
     }
@@ -174,7 +176,9 @@ for (const host of HOST_NAMES) {
       const ownUrls = () => own.map(({ url }) => url)
       async function readBoth(node: LightNode) {
         const filter = { contentTopics: ['/first-socket/1/a/plain'] }
-        await new StoreClient(node).page(filter, { strategy: sources(2) })
+        await new StoreClient(node).page(filter, {
+          strategy: sources(2, { nodeTimeoutMs: Infinity })
+        })
         await node.dial(spare)
         expect(node.connectedPeers).to.have.members([idOf(address), idOf(spare)])
       }
@@ -214,7 +218,7 @@ for (const host of HOST_NAMES) {
             sockets[1].send(Uint8Array.of(4, 1, 2, 3, 10))
             if (hasClosed) await reaches(sockets[1], Platform.CLOSED)
             await readBoth(node)
-            expect(own.splice(0).map(({ url }) => url)).to.include(urlOf(spare))
+            expect(own.splice(0).map(({ url }) => url)).to.deep.equal([urlOf(spare)])
           }
         })
       )
