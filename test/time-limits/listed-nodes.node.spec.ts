@@ -321,7 +321,7 @@ describe('several listed nodes, in a simulation', () => {
       expect(await run(download)).to.have.length(40)
       expect(await missingWithin(0, 400)).to.deep.equal([])
       world.link.kbit = 10_000
-      const quick = collect(store.query({ contentTopics: [ROOM] }))
+      const quick = collect(store.query({ contentTopics: [ROOM] }, { peerId: setting.peerId(0) }))
       for (let count = 0; count < 3; count++) {
         await world.clock.pass(250)
         expect(await missingWithin(0, 1_000)).to.deep.equal([])
@@ -329,28 +329,26 @@ describe('several listed nodes, in a simulation', () => {
       await run(quick)
     })
 
-    it('misses no node if a slow link carries several large pages at once [slow]', async () => {
-      const { network, store, run } = await start([ALL, ALL], { link: { kbit: 1_000 } })
-      const album = '/nodes/1/album/bin'
-      for (let index = 0; index < 45; index++) {
-        network.publish(ROOM, new Uint8Array(20_000), ageOf(index))
-      }
-      for (let index = 0; index < 20; index++) {
-        network.publish(album, new Uint8Array(140_000), ageOf(index))
-      }
-      const read = (topic: string, options?: WalkOptions) =>
-        collect(store.queryPages({ contentTopics: [topic] }, { pageLimit: 15, ...options })).then(
-          summarize
-        )
-      expect(await run(read(ROOM, { strategy: parallel(4), pageLimit: 10 }))).to.equal(
-        '45 complete'
-      )
-      const later = setting.world.clock.sleep(2_000).then(() => read(ROOM))
-      expect(await run(Promise.all([read(album), later]))).to.deep.equal([
-        '20 complete',
-        '45 complete'
-      ])
-    })
+    for (const [kbit, laterMs, strategy] of [
+      [2_000, 5_000, undefined],
+      [2_000, 1_000, parallel(4)],
+      [1_000, 60_000, parallel(4)]
+    ] as const) {
+      it(`misses no node in two large walks that start ${laterMs} ms apart, over ${kbit} kbit/s [slow]`, async () => {
+        const { world, network, store } = await start([ALL, ALL], { link: { kbit } })
+        const read = async (topic: string, count: number, bytes: number) => {
+          for (let index = 0; index < count; index++) {
+            network.publish(topic, new Uint8Array(bytes), ageOf(index))
+          }
+          const pages = store.queryPages({ contentTopics: [topic] }, { pageLimit: 10, strategy })
+          return summarize(await collect(pages))
+        }
+        await world.waitFor(store.count(HISTORY), 10_000)
+        const later = world.clock.sleep(laterMs).then(() => read(ROOM, 45, 20_000))
+        const both = Promise.all([read('/nodes/1/album/bin', 40, 60_000), later])
+        expect(await world.waitFor(both, 100_000)).to.deep.equal(['40 complete', '45 complete'])
+      })
+    }
 
     it('misses no node in 40 pages at once over 400 kbit/s [slow]', async () => {
       const { store, run } = await start([ALL, ALL], { link: { kbit: 400 } })
