@@ -329,13 +329,39 @@ describe('several listed nodes, in a simulation', () => {
       await run(quick)
     })
 
-    for (const [kbit, laterMs, strategy] of [
-      [2_000, 5_000, undefined],
-      [2_000, 1_000, parallel(4)],
-      [1_000, 60_000, parallel(4)]
+    it('misses no node in the first, parallel walk over 1,000 kbit/s [slow]', async () => {
+      const { network, store, run } = await start([ALL, ALL], { link: { kbit: 1_000 } })
+      for (let index = 0; index < 45; index++) {
+        network.publish(ROOM, new Uint8Array(20_000), ageOf(index))
+      }
+      const options = { pageLimit: 10, strategy: parallel(4) }
+      const pages = await run(collect(store.queryPages({ contentTopics: [ROOM] }, options)))
+      expect(summarize(pages)).to.equal('45 complete')
+    })
+
+    it('lets count wait for a node that a page has left to its download [slow]', async () => {
+      const { world, network, store, run, missingWithin } = await start([newest(30), ALL], {
+        link: { kbit: 400 }
+      })
+      for (let index = 0; index < 30; index++) {
+        network.publish(ROOM, new Uint8Array(60_000), ageOf(index))
+      }
+      const download = collect(
+        store.query({ contentTopics: [ROOM] }, { peerId: setting.peerId(1) })
+      )
+      await world.clock.pass(8_000)
+      expect(await missingWithin(1_000, 2_000)).to.deep.equal([1])
+      await world.clock.pass(6_000)
+      expect(await run(store.count(HISTORY))).to.equal(130)
+      await run(download)
+    })
+
+    for (const [laterMs, strategy] of [
+      [5_000, undefined],
+      [1_000, parallel(4)]
     ] as const) {
-      it(`misses no node in two large walks that start ${laterMs} ms apart, over ${kbit} kbit/s [slow]`, async () => {
-        const { world, network, store } = await start([ALL, ALL], { link: { kbit } })
+      it(`misses no node in two large walks that start ${laterMs} ms apart, over 2,000 kbit/s [slow]`, async () => {
+        const { world, network, store } = await start([ALL, ALL], { link: { kbit: 2_000 } })
         const read = async (topic: string, count: number, bytes: number) => {
           for (let index = 0; index < count; index++) {
             network.publish(topic, new Uint8Array(bytes), ageOf(index))
