@@ -55,7 +55,7 @@ export class MergedWalk {
     }
     const page: MessagePage = {
       messages: forward ? messages : messages.toReversed(),
-      rejected: live.flatMap((source) => source.takeRejected()),
+      rejected: live.flatMap(({ rejected }) => rejected.splice(0)),
       position: init.encodePosition(sources.position),
       completeness: this.#judge(sources.shards.length > 1 && !hasGap),
       ...(lacksShard && { isUnverifiable: true }),

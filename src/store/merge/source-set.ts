@@ -1,30 +1,19 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
-import { isForbiddenSomewhere, isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
+import { isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
-import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
 import { untilOverdue } from '../../base/peers/patience.ts'
-import type { MissingNode } from '../../base/peers/read-policy.ts'
-import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
-import {
-  countServed,
-  findUnserved,
-  isUnservedError,
-  type Routed,
-  servesTopic,
-  toStatedTopics
-} from '../../base/peers/shards.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { isUnservedError } from '../../base/peers/shards.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
-import { candidatesOf, toProtocolIds } from '../session/session.ts'
-import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
 import type { WalkInit, WalkStrategy } from '../walk/strategy.ts'
-import { isOccupied } from './grace.ts'
-import { GRACE_MS, isBehind, lagOf } from './lag.ts'
+import { GRACE_MS, lagOf } from './lag.ts'
 import { type Role, Source } from './source.ts'
+import { type ChoiceOptions, SourceChoice } from './source-choice.ts'
 
 /** Decides how long a merge waits for a node once another one has answered. */
 export interface Patience {
@@ -37,49 +26,22 @@ export interface Patience {
 }
 
 /** Which nodes a merge reads, and how. */
-export interface MergeOptions {
-  /** How many nodes to read at least. */
-  readonly count: number
+export interface MergeOptions extends ChoiceOptions {
   /** Reads one node. */
   readonly strategy: WalkStrategy
   readonly patience: Patience
-  /**
-   * - `all`: any node may be read, and each sends its messages.
-   * - `listed`: listed nodes are read while one of them works, and only one sends messages while they agree.
-   * - `look-up`: the same nodes are asked one after the other, and their answers are used as they come.
-   */
-  readonly mode: 'all' | 'listed' | 'look-up'
 }
 
 /** The nodes of one merge. Starts them, keeps their queues filled, and replaces those that fail. */
-export class SourceSet {
-  /** The criteria, split by shard. */
-  readonly shards: readonly Routed[]
-  readonly network: NetworkConfig
+export class SourceSet extends SourceChoice {
   /** Where a node starts that is added now. */
   position: WalkPosition
-  /** All nodes that were asked or skipped. */
-  all: readonly Source[] = []
-  #init: WalkInit
   readonly #options: MergeOptions
 
   constructor(init: WalkInit, network: NetworkConfig, options: MergeOptions) {
-    const { digest, last } = init.position
-    this.#init = init
+    super(init, network)
     this.#options = options
-    this.network = network
-    this.shards = splitByShard(init.criteria, network)
-    this.position = { digest, last }
-  }
-
-  /** Changes if a list of hashes has to be made from messages. */
-  get init(): WalkInit {
-    return this.#init
-  }
-
-  /** The nodes that were not dropped. */
-  get live(): Source[] {
-    return this.all.filter(({ failure }) => failure === undefined)
+    this.position = { digest: init.position.digest, last: init.position.last }
   }
 
   /** The nodes that have answered. One that was added for silent ones must not push them out with an empty history. */
@@ -89,37 +51,6 @@ export class SourceSet {
       ({ isPending, role, queue }) =>
         !isPending && (mayBeEmpty || !(role === 'extra' && queue.isDone))
     )
-  }
-
-  /** The listed nodes that belong to the history, but were dropped. */
-  get missing(): MissingNode[] {
-    return this.all.flatMap(({ peer, failure }) =>
-      failure && this.#findListed(MERGED_NODES).some(({ peerId }) => hasId(peer, peerId))
-        ? {
-            peerId: peer.peerId,
-            listIndex: Number(peer.listIndex),
-            isFirst: this.isFirst(peer),
-            error: failure.error
-          }
-        : []
-    )
-  }
-
-  /** True for the first listed node of a shard. Without topics, any node that was never reached might be that, so only the top one counts. */
-  isFirst(peer: ServicePeer): boolean {
-    const [top, ...others] = this.#findListed(1)
-    return peer === top || selectServers(others, this.#init.criteria).includes(peer)
-  }
-
-  /** Returns the shards that none of some nodes serves. */
-  findUnserved(sources: readonly Source[]): Routed[] {
-    const peers = sources.map(({ peer }) => peer)
-    return findUnserved(peers, this.shards, this.network)
-  }
-
-  /** True if the query needs a node for a shard that none of some others serves. */
-  fillsGap(peer: ServicePeer, others: readonly Source[]): boolean {
-    return selectServers([peer], this.#init.criteria).length > 0 && this.#mayFillGap(peer, others)
   }
 
   /** Says why the nodes were dropped. */
@@ -168,95 +99,21 @@ export class SourceSet {
     await Promise.all(this.all.map(({ running }) => running.close()))
   }
 
-  /** The first listed nodes of each shard, in the app's order. An app can also push to a shard that is not among the network's. */
-  #findListed(count: number, peers = candidatesOf(this.#init)): ServicePeer[] {
-    const { criteria, policy } = this.#init
-    const listed = inListedOrder(policy?.needs === 'any' ? [] : peers).filter((peer) => {
-      const error = this.#find(peer)?.failure?.error
-      return !isUnsupported(error) && !isForbiddenSomewhere(error)
-    })
-    const stated = hasTopics(criteria) ? [] : listed.map((one) => toStatedTopics(one, this.network))
-    const topics = new Set([...this.shards.map(({ pubsubTopic }) => pubsubTopic), ...stated.flat()])
-    const chosen = [...topics].flatMap((topic) =>
-      listed.filter((peer) => servesTopic(peer, topic, this.network)).slice(0, count)
-    )
-    return listed.filter((peer) => chosen.includes(peer))
-  }
-
-  #find(peer: ServicePeer): Source | undefined {
-    return this.all.find(({ peerId }) => hasId(peer, peerId))
-  }
-
-  #mayFillGap(peer: ServicePeer, others: readonly Source[]): boolean {
-    return countServed(peer, this.findUnserved(others), this.network) > 0
-  }
-
-  /** Adds the first listed nodes of each shard, and further ones until there are enough. */
   #add(isExtra = false): void {
-    const { mode, count, patience } = this.#options
-    const isWaitingForFirst = this.all.length === 1 && this.live[0]?.queue.isDone === false
-    if (mode === 'look-up' && isWaitingForFirst && !isExtra) {
-      return
-    }
-    const peers = candidatesOf(this.#init)
-    const listed = this.#findListed(MERGED_NODES, peers)
-    // The node that is opened first sends the messages.
-    const needed = peers
-      .filter((peer) => listed.includes(peer))
-      .sort(
-        (a, b) =>
-          Number(isBehind(a)) - Number(isBehind(b)) ||
-          Number(isOccupied(a, this.#init)) - Number(isOccupied(b, this.#init))
-      )
-    const order = [...needed, ...(mode === 'all' ? [] : inListedOrder(peers)), ...peers]
-    const least = isExtra ? this.live.length + 1 : 1
-    const isWanted = (peer: ServicePeer): boolean => {
-      const mayStandIn = mode === 'all' || peer.listIndex !== undefined
-      const serves = mode === 'all' || this.#mayFillGap(peer, [])
-      return (
-        needed.includes(peer) ||
-        (mayStandIn && serves && this.live.length < count) ||
-        (mayStandIn && this.shards.length > 1 && this.#mayFillGap(peer, this.live))
-      )
-    }
-    const isFirstOfLookUp = mode === 'look-up' && this.all.length === 0
-    for (const peer of isFirstOfLookUp ? [] : order) {
-      if (this.#find(peer) === undefined && isWanted(peer)) {
-        const source = this.#open(peer, isExtra ? 'extra' : this.#chooseRole(peer))
-        if (patience.skips?.(peer, this)) {
-          source.isLate = true
-          this.#drop(source, lagOf(peer).toError(GRACE_MS))
-        }
+    for (const { peer, role, maySkip } of this.choose(this.#options, isExtra)) {
+      const source = this.#open(peer, role)
+      if (maySkip && this.#options.patience.skips?.(peer, this)) {
+        source.isLate = true
+        this.#drop(source, lagOf(peer).toError(GRACE_MS))
       }
     }
-    // A late, discovered or seemingly unfit node is better than none.
-    for (const peer of order) {
-      const { isLate = true } = this.#find(peer) ?? {}
-      const isStated = peer.listIndex !== undefined || peer.shards !== undefined
-      if (isLate && (this.live.length < least || (isStated && this.fillsGap(peer, this.live)))) {
-        this.#open(peer, isExtra ? 'extra' : 'sends')
-      }
-    }
-  }
-
-  #chooseRole(peer: ServicePeer): Role {
-    const { includeData, protocols } = this.#init
-    const listing = toProtocolIds(protocols.filter(({ looksUpHashes }) => looksUpHashes))
-    const canList = listing.length > 0 && peer.mayOffer?.(listing) !== false
-    const hasSender = this.live.some(({ role }) => role !== 'lists')
-    return this.#options.mode === 'listed' && includeData && canList && hasSender
-      ? 'lists'
-      : 'sends'
   }
 
   /** Starts to read a node, in place of an earlier source for it. */
   #open(peer: ServicePeer, role: Role): Source {
-    const init = {
-      ...this.#init,
-      position: { ...this.position, recent: this.#init.position.recent }
-    }
-    const source = new Source(init, this.#options.strategy, peer, role)
-    const earlier = this.#find(peer)
+    const position = { ...this.position, recent: this.init.position.recent }
+    const source = new Source({ ...this.init, position }, this.#options.strategy, peer, role)
+    const earlier = this.find(peer)
     earlier?.stop()
     this.all = [...this.all.filter((one) => one !== earlier), source]
     return source
@@ -302,12 +159,12 @@ export class SourceSet {
       const isTooOld = isUnsupported(error) && !isUnservedError(error) && !peer.lacksService
       if (isTooOld && role === 'lists') {
         this.#open(peer, 'sends')
-      } else if (isTooOld && !this.#init.includeData && this.#options.mode === 'listed') {
+      } else if (isTooOld && !this.init.includeData && this.#options.mode === 'listed') {
         // An old node may drop `meta`, which changes a hash. So only messages show what the nodes have in common.
-        this.#init = { ...this.#init, includeData: true, protocols: this.#init.messageProtocols }
+        this.init = { ...this.init, includeData: true, protocols: this.init.messageProtocols }
         this.live.forEach((one) => this.#open(one.peer, 'sends'))
       } else {
-        reportFault(this.#init, source, error)
+        reportFault(this.init, source, error)
         this.#drop(source, error)
       }
     }
@@ -317,7 +174,7 @@ export class SourceSet {
     // A node's walk reports all other failures itself.
     if (source.isLate || (hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'source')) {
       const detail = { peerId: source.peerId, error }
-      report(this.#init.onProgress, { type: 'store:peer-failed', detail })
+      report(this.init.onProgress, { type: 'store:peer-failed', detail })
     }
     source.failure = { error, after: this.position.last?.time }
     source.stop()

@@ -49,6 +49,8 @@ export class Source {
   readonly role: Role
   readonly queue = new MessageQueue()
   readonly running: RunningWalk<MessagePage>
+  /** The rejected entries that no merged page has reported yet. */
+  readonly rejected: RejectedEntry[] = []
   /** The latest page. */
   page: MessagePage | undefined
   lackedCount = 0
@@ -63,7 +65,6 @@ export class Source {
   /** Defined if the node was dropped. */
   failure: SourceState['failure']
   readonly #forward: boolean
-  #rejected: readonly RejectedEntry[] = []
   /** The hashes that it has listed beyond its queue. */
   readonly #listed: Uint8Array[] = []
   #hasEnded = false
@@ -148,13 +149,6 @@ export class Source {
     return !hasHole && (!this.queue.needsPage || this.#listed.length === 0)
   }
 
-  /** Returns and clears the rejected entries. */
-  takeRejected(): readonly RejectedEntry[] {
-    const rejected = this.#rejected
-    this.#rejected = []
-    return rejected
-  }
-
   /** Aborts its request. The log then names a node that was late. */
   stop(): void {
     if (this.isLate) {
@@ -168,7 +162,7 @@ export class Source {
     this.answerMs = monotonicNow() - this.askedAtMs
     this.page = page
     this.#hasEnded = page.completeness !== 'more'
-    this.#rejected = [...this.#rejected, ...page.rejected]
+    this.rejected.push(...page.rejected)
     const entries = this.#forward ? page.messages : page.messages.toReversed()
     if (this.role === 'lists') {
       this.#listed.push(...entries.map(({ messageHash }) => messageHash))

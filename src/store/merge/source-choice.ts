@@ -1,0 +1,147 @@
+import { isForbiddenSomewhere, isUnsupported } from '../../base/lib/verdict.ts'
+import type { NetworkConfig } from '../../base/message/topics.ts'
+import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
+import type { MissingNode } from '../../base/peers/read-policy.ts'
+import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import { findUnserved, type Routed, servesTopic, toStatedTopics } from '../../base/peers/shards.ts'
+import { candidatesOf, toProtocolIds } from '../session/session.ts'
+import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
+import type { WalkInit } from '../walk/strategy.ts'
+import { isBehind } from './lag.ts'
+import type { Role, Source } from './source.ts'
+
+export interface ChoiceOptions {
+  /** How many nodes to read at least. */
+  readonly count: number
+  /**
+   * - `all`: any node may be read, and each sends its messages.
+   * - `listed`: listed nodes are read while one of them works, and only one sends messages while they agree.
+   * - `look-up`: the same nodes are asked one after the other, and their answers are used as they come.
+   */
+  readonly mode: 'all' | 'listed' | 'look-up'
+}
+
+/** Decides which nodes a merge needs, and in which role. It starts none, and changes none of its fields. */
+export abstract class SourceChoice {
+  /** The criteria, split by shard. */
+  readonly shards: readonly Routed[]
+  readonly network: NetworkConfig
+  /** Changes if a list of hashes has to be made from messages. */
+  init: WalkInit
+  /** All nodes that were asked or skipped. */
+  all: readonly Source[] = []
+
+  constructor(init: WalkInit, network: NetworkConfig) {
+    this.init = init
+    this.network = network
+    this.shards = splitByShard(init.criteria, network)
+  }
+
+  /** The nodes that were not dropped. */
+  get live(): Source[] {
+    return this.all.filter(({ failure }) => failure === undefined)
+  }
+
+  /** The listed nodes that belong to the history, but were dropped. */
+  get missing(): MissingNode[] {
+    return this.all.flatMap(({ peer, failure }) =>
+      failure && this.#findListed(MERGED_NODES).some(({ peerId }) => hasId(peer, peerId))
+        ? {
+            peerId: peer.peerId,
+            listIndex: Number(peer.listIndex),
+            isFirst: this.isFirst(peer),
+            error: failure.error
+          }
+        : []
+    )
+  }
+
+  /** True for the first listed node of a shard. Without topics, any node that was never reached might be that, so only the top one counts. */
+  isFirst(peer: ServicePeer): boolean {
+    const [top, ...others] = this.#findListed(1)
+    return peer === top || selectServers(others, this.init.criteria).includes(peer)
+  }
+
+  /** Returns the shards that none of some nodes serves. */
+  findUnserved(sources: readonly Source[]): Routed[] {
+    const peers = sources.map(({ peer }) => peer)
+    return findUnserved(peers, this.shards, this.network)
+  }
+
+  /** True if the query needs a node for a shard that none of some others serves. */
+  fillsGap(peer: ServicePeer, others: readonly Source[]): boolean {
+    return selectServers([peer], this.init.criteria).length > 0 && this.mayFillGap(peer, others)
+  }
+
+  /** True if a node may serve a shard that none of some others serves. */
+  mayFillGap(peer: ServicePeer, others: readonly Source[]): boolean {
+    return this.findUnserved(others).some((one) => servesTopic(peer, one.pubsubTopic, this.network))
+  }
+
+  protected find(peer: ServicePeer): Source | undefined {
+    return this.all.find(({ peerId }) => hasId(peer, peerId))
+  }
+
+  /** Yields the first listed nodes of each shard, and further ones until there are enough. Add each to `all` before asking for the next. */
+  protected *choose(
+    { mode, count }: ChoiceOptions,
+    isExtra: boolean
+  ): Generator<{ readonly peer: ServicePeer; readonly role: Role; readonly maySkip: boolean }> {
+    const peers = candidatesOf(this.init)
+    const isUnused = (peer: ServicePeer): boolean => this.find(peer)?.isLate ?? true
+    const isWaitingForFirst = this.all.length === 1 && this.live[0]?.queue.isDone === false
+    if (!peers.some(isUnused) || (mode === 'look-up' && isWaitingForFirst && !isExtra)) {
+      return
+    }
+    const listed = this.#findListed(MERGED_NODES, peers)
+    // The node that is opened first sends the messages.
+    const needed = peers
+      .filter((peer) => listed.includes(peer))
+      .sort((a, b) => Number(isBehind(a)) - Number(isBehind(b)))
+    const order = new Set([...needed, ...(mode === 'all' ? [] : inListedOrder(peers)), ...peers])
+    const least = isExtra ? this.live.length + 1 : 1
+    const mayStandIn = (peer: ServicePeer): boolean =>
+      (mode === 'all' || peer.listIndex !== undefined) &&
+      ((this.live.length < count && (mode === 'all' || this.mayFillGap(peer, []))) ||
+        (this.shards.length > 1 && this.mayFillGap(peer, this.live)))
+    const isFirstOfLookUp = mode === 'look-up' && this.all.length === 0
+    for (const peer of isFirstOfLookUp ? [] : order) {
+      if (this.find(peer) === undefined && (needed.includes(peer) || mayStandIn(peer))) {
+        const lists = mode === 'listed' && this.#mayList(peer)
+        yield { peer, role: isExtra ? 'extra' : lists ? 'lists' : 'sends', maySkip: true }
+      }
+    }
+    // A late, discovered or seemingly unfit node is better than none.
+    for (const peer of order) {
+      const isStated = peer.listIndex !== undefined || peer.shards !== undefined
+      if (
+        isUnused(peer) &&
+        (this.live.length < least || (isStated && this.fillsGap(peer, this.live)))
+      ) {
+        yield { peer, role: isExtra ? 'extra' : 'sends', maySkip: false }
+      }
+    }
+  }
+
+  /** The first listed nodes of each shard, in the app's order. An app can also push to a shard that is not among the network's. */
+  #findListed(count: number, peers = candidatesOf(this.init)): ServicePeer[] {
+    const { criteria, policy } = this.init
+    const listed = inListedOrder(policy?.needs === 'any' ? [] : peers).filter((peer) => {
+      const error = this.find(peer)?.failure?.error
+      return !isUnsupported(error) && !isForbiddenSomewhere(error)
+    })
+    const stated = hasTopics(criteria) ? [] : listed.map((one) => toStatedTopics(one, this.network))
+    const topics = new Set([...this.shards.map(({ pubsubTopic }) => pubsubTopic), ...stated.flat()])
+    const chosen = [...topics].flatMap((topic) =>
+      listed.filter((peer) => servesTopic(peer, topic, this.network)).slice(0, count)
+    )
+    return listed.filter((peer) => chosen.includes(peer))
+  }
+
+  /** True if a node needs to send only hashes, because another one sends the messages. */
+  #mayList(peer: ServicePeer): boolean {
+    const listing = toProtocolIds(this.init.protocols.filter(({ looksUpHashes }) => looksUpHashes))
+    const canList = listing.length > 0 && peer.mayOffer?.(listing) !== false
+    return this.init.includeData && canList && this.live.some(({ role }) => role !== 'lists')
+  }
+}
