@@ -52,7 +52,7 @@ async function* findAll(
       await sources.fill(init.signal).catch((error: unknown) => {
         throw toLookUpError(hasErrorCode(error, 'ERR_NO_USABLE_PEER') ? error.failures : [], error)
       })
-      const found = sources.live.flatMap(({ queue }) => queue.takeAll())
+      const found = sources.live.flatMap(({ queue }) => queue.take(Infinity))
       if (found.length === 0) {
         const first = sources.missing.find(({ isFirst }) => isFirst)
         if (first && needsFirst(init)) {

@@ -79,7 +79,7 @@ export class MergedWalk {
   /** Hashes carry no time, so two lists have no common order. */
   #takeHashes(): StoredMessage[] {
     return this.sources.live
-      .flatMap(({ queue }) => queue.takeAll())
+      .flatMap(({ queue }) => queue.take(Infinity))
       .filter((entry) => this.#seen.add(entry.messageHash))
   }
 

@@ -6,7 +6,7 @@ import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import type { MessagePage, RejectedEntry } from '../model/page.ts'
 import { toListingVersions } from '../session/look-up.ts'
-import { RecentHashes, toKey } from '../session/verification.ts'
+import { RecentHashes } from '../session/verification.ts'
 import { MessageQueue } from '../walk/merge.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
 
@@ -90,7 +90,8 @@ export class Source {
       mayOvershoot: true,
       onMet: undefined
     }
-    this.running = new RunningWalk(strategy, { ...init, ...listing, peerId, onSkipped })
+    const own = { peerId, onSkipped, mayRepeatHashes: true }
+    this.running = new RunningWalk(strategy, { ...init, ...listing, ...own })
   }
 
   get state(): SourceState {
@@ -129,10 +130,16 @@ export class Source {
    */
   match(sender: Source): boolean {
     const sent = sender.queue.rest
-    const unlisted = new Set(sent.map(({ messageHash }) => toKey(messageHash)))
+    const unlisted = [...sent]
+    // Nodes mostly agree on the order, so a search is quicker than building a set.
+    const find = (hash: Uint8Array): number =>
+      unlisted.findIndex(({ messageHash }) => isSame(messageHash, hash))
     let count = 0
     for (const hash of this.#listed) {
-      if (!unlisted.delete(toKey(hash)) && !sender.#skipped.has(hash)) {
+      const index = find(hash)
+      if (index >= 0) {
+        unlisted.splice(index, 1)
+      } else if (!sender.#skipped.has(hash)) {
         break
       }
       count++
@@ -142,10 +149,10 @@ export class Source {
       this.#hasEnded = true
     }
     this.queue.fill(
-      sent.filter(({ messageHash }) => !unlisted.has(toKey(messageHash))),
+      sent.filter((message) => !unlisted.includes(message)),
       this.#hasEnded && this.#listed.length === 0
     )
-    const hasHole = this.#listed.some((hash) => unlisted.has(toKey(hash)))
+    const hasHole = this.#listed.some((hash) => find(hash) >= 0)
     return !hasHole && (!this.queue.needsPage || this.#listed.length === 0)
   }
 

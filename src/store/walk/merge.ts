@@ -41,16 +41,11 @@ export class MessageQueue {
     this.#isLastPage = isLastPage
   }
 
-  /** Removes the next message. */
-  take(): void {
-    this.#index++
-  }
-
-  /** Removes and returns all messages. */
-  takeAll(): readonly StoredMessage[] {
-    const { rest } = this
-    this.#index = this.#messages.length
-    return rest
+  /** Removes and returns up to this many messages. */
+  take(count: number): readonly StoredMessage[] {
+    const taken = this.#messages.slice(this.#index, this.#index + count)
+    this.#index += taken.length
+    return taken
   }
 }
 
@@ -72,7 +67,7 @@ export function* mergeQueues(
     }
     const holders = queues.filter(({ head }) => isSame(head?.messageHash, message.messageHash))
     for (const queue of holders) {
-      queue.take()
+      queue.take(1)
     }
     yield { message, holders }
   }
@@ -84,12 +79,16 @@ export function takeMerged(
   version: StoreProtocol,
   { forward, pageLimit }: { readonly forward: boolean; readonly pageLimit: number }
 ): StoredMessage[] {
+  // The app may change its message, and the walk still needs the fields of ours.
+  const copy = (message: StoredMessage): StoredMessage => ({ ...message })
+  if (queues.length === 1) {
+    return (queues[0] as MessageQueue).take(pageLimit).map(copy)
+  }
   const compare = (a: StoredMessage, b: StoredMessage): number =>
     compareMessages(version.sortKey(a), version.sortKey(b)) * (forward ? 1 : -1)
   const messages: StoredMessage[] = []
   for (const { message } of mergeQueues(queues, compare)) {
-    // The app may change its message, and the walk still needs the fields of ours.
-    if (messages.push({ ...message }) === pageLimit) {
+    if (messages.push(copy(message)) === pageLimit) {
       break
     }
   }

@@ -17,6 +17,8 @@ export interface WalkInit extends FailuresInit {
   readonly messageProtocols: readonly StoreProtocol[]
   /** True if a list of hashes may go on past the end of a long time range, which saves up to two requests. */
   readonly mayOvershoot?: boolean
+  /** True if a list of hashes may repeat one after a retry, because the caller removes duplicates. */
+  readonly mayRepeatHashes?: boolean
   /** Where to start. */
   readonly position: WalkPosition
   /** Makes the token for a page or an error. */
