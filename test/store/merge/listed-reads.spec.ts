@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ClosedError, ConnectionError } from 'waku-light/errors'
 import { toHex, type WakuMessage } from 'waku-light/message'
 import { type MessagePage, parallel, StoreClient, sources } from 'waku-light/store'
+import { decodeStoreQueryRequest } from 'waku-light/wire'
 import { Archive, STORE_PROTOCOLS } from '../../helpers/archive.ts'
 import { collect, failure, failureOf, hashesOf, messageAt } from '../../helpers/collect.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
@@ -154,6 +155,38 @@ describe('reads of two listed nodes', () => {
     })
   }
 
+  it('repeat nothing if an old node fails after its copy has overtaken that of a new node', async () => {
+    const bare = ['a', 'b', 'c', 'd'].map((text) => messageAt(BASE, text))
+    for (const message of bare) {
+      // Among equal timestamps, the message with `meta` is delivered first.
+      const whole = { ...message, meta: Uint8Array.of(1) }
+      const history = bare.map((one) => (one === message ? whole : one))
+      const histories = [history, [whole, post(1)]]
+      let isDown = false
+      const peers = listTwo(({ peerId, listIndex = 0 }) => {
+        const archive = new Archive()
+        for (const one of histories[listIndex]!) archive.add(one, PUBSUB_TOPIC)
+        return {
+          ...archivePeer(archive, peerId, STORE_PROTOCOLS.slice(listIndex)),
+          dial: () => {
+            if (isDown && listIndex === 1) throw new ConnectionError('down')
+          }
+        }
+      })
+      const hashes: string[] = []
+      for await (const one of new StoreClient(peers).query(CRITERIA, { pageLimit: 1 })) {
+        hashes.push(toHex(one.messageHash))
+        isDown = true
+      }
+      expect(hashes).to.have.members(history.map((one) => toHex(hashOf(one))))
+    }
+  })
+
+  it('fill a page although the node that sends the messages lacks one of them', async () => {
+    const pages = await collect(new StoreClient(listTwo()).queryPages(CRITERIA))
+    expect(pages.map(({ messages }) => hashesOf(messages))).to.deep.equal([hashesAt(1, 2, 3, 4, 5)])
+  })
+
   it('refuse a position with a damaged gap before any request', async () => {
     const [page] = await collect(new StoreClient(listTwo(firstIsDown)).queryPages(CRITERIA))
     const content = parsePosition(page!.position)
@@ -288,6 +321,41 @@ describe('reads of two listed nodes', () => {
         await clock.pass(0)
         expect([peers.pending, clock.timers], `silent: ${silent}`).to.deep.equal([0, 0])
       }
+    })
+  }
+
+  it('leave no request or timer behind if the nodes of one shard fail while those of another are silent', async () => {
+    const peers = listTwo(() => ({
+      answer: ({ bytes, signal }) =>
+        decodeStoreQueryRequest(bytes, 1000).pubsubTopic === PUBSUB_TOPIC
+          ? Promise.reject(new ConnectionError('down'))
+          : never(signal)
+    }))
+    const criteria = { contentTopics: [CONTENT_TOPIC, '/app/27/a/proto'] }
+    const outcome = failureOf('ERR_INCOMPLETE_HISTORY', () =>
+      collect(new StoreClient(peers).query(criteria))
+    )
+    await clock.pass(100)
+    await outcome
+    expect(peers.requests).to.have.length.of.at.least(4)
+    expect([peers.pending, clock.timers]).to.deep.equal([0, 0])
+  })
+
+  for (const [name, strategy] of [
+    ['a default read', undefined],
+    ['sources(2)', sources(2)]
+  ] as const) {
+    it(`abort the request to a silent node if ${name} fails for a reason that is no node's`, async () => {
+      const bug = new TypeError('a bug')
+      const peers = listTwo(({ listIndex }) => ({
+        answer: ({ signal }) => (listIndex === 0 ? Promise.reject(bug) : never(signal))
+      }))
+      const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
+        collect(new StoreClient(peers).query(CRITERIA, { strategy }))
+      )
+      await clock.pass(0)
+      expect(error.cause).to.equal(bug)
+      expect([peers.requests.length, peers.pending, clock.timers]).to.deep.equal([2, 0, 0])
     })
   }
 
