@@ -104,11 +104,7 @@ class ListedWalk implements Walk<MessagePage> {
       this.#requests = new ShardMerge({ ...init, protocols: init.messageProtocols }, walks)
     }
     const { page, taken } = await this.#requests.fetch(signal)
-    const { digest, last } = this.#position
-    this.#position = {
-      digest,
-      last: advance(init, init.includeData ? taken : [], page, last)
-    }
+    this.#position = advance(init, taken, page, this.#position)
     return { ...page, position: init.encodePosition(this.#position) }
   }
 }
@@ -120,15 +116,12 @@ function mergeRequest(init: WalkInit, network: NetworkConfig): ShardWalk {
   const merged = new MergedWalk(sources)
   return {
     fetch: (signal) =>
-      merged.next(signal).then(
-        ({ page }) => page,
-        (error: unknown) => {
-          if (sources.all.some(({ page }) => page)) {
-            throw error
-          }
-          return leaveOut(init, network, error)
+      merged.next(signal).catch((error: unknown) => {
+        if (sources.all.some(({ page }) => page)) {
+          throw error
         }
-      ),
+        return leaveOut(init, network, error)
+      }),
     close: () => sources.close()
   }
 }

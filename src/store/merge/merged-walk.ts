@@ -1,7 +1,7 @@
 import { messageHash, type StoredMessage } from '../../base/message/message.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import type { MessagePage } from '../model/page.ts'
-import { type LastDelivered, toLastDelivered, wasDelivered } from '../model/position.ts'
+import { toLastDelivered, type WalkPosition, wasDelivered } from '../model/position.ts'
 import type { Completeness, StoreProtocol } from '../model/protocol-version.ts'
 import { findVersion } from '../session/session.ts'
 import { hasTopics, withDoubt } from '../session/shards.ts'
@@ -11,13 +11,6 @@ import { MAX_TIME } from '../walk/request.ts'
 import type { WalkInit } from '../walk/strategy.ts'
 import type { Source } from './source.ts'
 import type { SourceSet } from './source-set.ts'
-
-/** The next messages of several nodes. */
-export interface Merged {
-  readonly page: MessagePage
-  /** The messages that each node lacks, in the direction of the walk. */
-  readonly lacks: ReadonlyMap<Source, readonly StoredMessage[]>
-}
 
 /** Merges the histories of several nodes, for default reads and for `sources`. */
 export class MergedWalk {
@@ -32,7 +25,7 @@ export class MergedWalk {
   }
 
   /** @throws why no node can continue */
-  async next(signal: AbortSignal | undefined): Promise<Merged> {
+  async next(signal: AbortSignal | undefined): Promise<MessagePage> {
     const { sources } = this
     await sources.fill(signal)
     const { init, live, all, missing } = sources
@@ -47,12 +40,8 @@ export class MergedWalk {
     // Readers go by the protocol of a page to learn how much its order says, so it names the weakest.
     const old = live.find(({ role, page }) => role !== 'lists' && !isStrict(init, page?.protocol))
     const { peerId, protocol } = (old ?? live[0])?.page as MessagePage
-    const lacks = new Map(live.map((source) => [source, new Array<StoredMessage>()]))
-    const messages = includeData ? this.#merge(lacks, old === undefined) : this.#takeHashes()
-    sources.position = {
-      ...sources.position,
-      last: advance(init, includeData ? messages : [], { protocol, missing }, sources.position.last)
-    }
+    const messages = includeData ? this.#merge(old === undefined) : this.#takeHashes()
+    sources.position = advance(init, messages, { protocol, missing }, sources.position)
     const page: MessagePage = {
       messages: forward ? messages : messages.toReversed(),
       rejected: live.flatMap(({ rejected }) => rejected.splice(0)),
@@ -64,7 +53,7 @@ export class MergedWalk {
       protocol
     }
     const asked = all.map(({ peer }) => peer)
-    return { page: withDoubt(page, asked, criteria, sources.network), lacks }
+    return withDoubt(page, asked, criteria, sources.network)
   }
 
   #judge(areAllServed: boolean): Completeness {
@@ -84,7 +73,7 @@ export class MergedWalk {
   }
 
   /** Merges messages until a node needs its next page, and notes which nodes lack them. */
-  #merge(lacks: ReadonlyMap<Source, StoredMessage[]>, areAllStrict: boolean): StoredMessage[] {
+  #merge(areAllStrict: boolean): StoredMessage[] {
     const { init, live, position } = this.sources
     const { forward, pageLimit } = init
     const sign = forward ? 1 : -1
@@ -95,6 +84,7 @@ export class MergedWalk {
     const compare = (a: StoredMessage, b: StoredMessage): number =>
       areAllStrict ? compareMessages(a, b) * sign : compareLoosely(a, b, sign, old || undefined)
     const messages: StoredMessage[] = []
+    live.forEach(({ lacked }) => lacked.splice(0))
     for (const { message, holders } of mergeQueues(queues, compare)) {
       // A node that was added later may repeat messages that have the timestamp of the last one.
       const isRepeated = areAllStrict
@@ -106,10 +96,10 @@ export class MergedWalk {
         continue
       }
       messages.push(message)
-      for (const [source, lacked] of lacks) {
+      for (const source of live) {
         if (!holders.includes(source.queue)) {
           source.lackedCount++
-          lacked.push(message)
+          source.lacked.push(message)
         }
       }
       if (messages.length === pageLimit) {
@@ -125,12 +115,15 @@ export function advance(
   init: WalkInit,
   messages: readonly StoredMessage[],
   { protocol, missing }: Pick<MessagePage, 'protocol' | 'missing'>,
-  last: LastDelivered | undefined
-): LastDelivered | undefined {
+  { digest, last }: WalkPosition
+): WalkPosition {
+  if (!init.includeData) {
+    return { digest, last } // Hashes carry no time.
+  }
   const version = { protocol, sortKey: (message: StoredMessage) => message }
   if (isStrict(init, protocol)) {
     const maxHashes = missing?.length ? MAX_RECENT_HASHES : undefined // A missing node may be an old one.
-    return toLastDelivered(messages, version, last, init.forward, maxHashes)
+    return { digest, last: toLastDelivered(messages, version, last, init.forward, maxHashes) }
   }
   const time = messages.findLast(({ timestamp }) => timestamp)?.timestamp
   const ties = messages.filter(({ timestamp }) => time && timestamp === time).flatMap(toCopies)
@@ -140,7 +133,8 @@ export function advance(
   const beyond = [...(last?.beyond ?? []), ...undated.map(({ messageHash }) => messageHash)]
   const start = init.forward ? init.criteria.timeStart || -1n : MAX_TIME
   const none = { time: start, tie: new Uint8Array(), protocol, hashes: [] }
-  return beyond.length > 0 ? { ...(next ?? none), beyond: beyond.slice(-MAX_RECENT_HASHES) } : next
+  const withUndated = { ...(next ?? none), beyond: beyond.slice(-MAX_RECENT_HASHES) }
+  return { digest, last: beyond.length > 0 ? withUndated : next }
 }
 
 function isStrict({ messageProtocols }: WalkInit, protocol: string | undefined): boolean {

@@ -2,6 +2,7 @@ import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { OVERTAKEN } from '../../base/lib/async/hedge.ts'
 import { isSame } from '../../base/lib/bytes.ts'
 import { causeOf } from '../../base/lib/verdict.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import type { MessagePage, RejectedEntry } from '../model/page.ts'
@@ -53,6 +54,8 @@ export class Source {
   readonly rejected: RejectedEntry[] = []
   /** The latest page. */
   page: MessagePage | undefined
+  /** The messages of the latest merged page that it lacks, in the direction of the walk. */
+  readonly lacked: StoredMessage[] = []
   lackedCount = 0
   /** When the last page was requested, and how long the last answer took. */
   askedAtMs = 0
