@@ -42,16 +42,12 @@ export async function connectListed(
       managed.dial?.(peer.peerId, new Deadline().signal).catch(() => {})
     }
   }
-  return await withDeadline(
-    'query',
-    { signal, timeoutMs },
-    STORE_DEFAULTS.timeoutMs,
-    async (step) => {
-      const network = await servicePeers.network(step.signal)
-      await servicePeers.waitForConnection?.(step.signal, toProtocolIds(protocols))
-      return network
-    }
-  )
+  const limit = { signal, timeoutMs }
+  return await withDeadline('query', limit, STORE_DEFAULTS.timeoutMs, async (step) => {
+    const network = await servicePeers.network(step.signal)
+    await servicePeers.waitForConnection?.(step.signal, toProtocolIds(protocols))
+    return network
+  })
 }
 
 function isMerged(init: WalkInit): boolean {

@@ -77,10 +77,9 @@ export class Source {
   #beyond: Uint8Array | undefined
 
   constructor(init: WalkInit, strategy: WalkStrategy, peer: ServicePeer, role: Role) {
-    const { peerId } = peer
     this.role = role
     this.peer = peer
-    this.peerId = peerId
+    this.peerId = peer.peerId
     this.since = init.position.last?.time
     this.#forward = init.forward
     const onSkipped = (hash: Uint8Array, isBeyond: boolean): void => {
@@ -93,7 +92,7 @@ export class Source {
       mayOvershoot: true,
       onMet: undefined
     }
-    const own = { peerId, onSkipped, mayRepeatHashes: true }
+    const own = { peerId: peer.peerId, onSkipped, mayRepeatHashes: true }
     this.running = new RunningWalk(strategy, { ...init, ...listing, ...own })
   }
 

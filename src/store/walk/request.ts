@@ -29,11 +29,13 @@ export async function* readRequest(
   session: StoreSession,
   { subQuery, network, start, delivered }: RequestInit
 ): AsyncGenerator<VerifiedPage> {
+  const { criteria, onMet, onSkipped, mayWaitForHash } = walk
   let { last } = delivered
   let pagesBeforeGrowth = 1
   for (;;) {
     const { cursor, limit, bound } = start
     const query = { ...toRange(walk, bound), ...subQuery, cursor }
+    const expected = { ...criteria, query, network, onMet, onSkipped, mayWaitForHash }
     const known = { ...delivered, last }
     let pageCount = 0
     // Among equal timestamps, a restart goes back to the first of them. Each one doubles the wait for growth, which bounds their total cost.
@@ -44,20 +46,7 @@ export async function* readRequest(
         !query.includeData && !walk.mayOvershoot && isLongRange(query)
           ? endWithRange(fetched, session, query)
           : fetched,
-      (fetched: AsyncIterable<FetchedPage>) =>
-        verifyPages(
-          fetched,
-          session,
-          {
-            ...walk.criteria,
-            query,
-            network,
-            onMet: walk.onMet,
-            onSkipped: walk.onSkipped,
-            mayWaitForHash: walk.mayWaitForHash
-          },
-          known
-        )
+      (fetched: AsyncIterable<FetchedPage>) => verifyPages(fetched, session, expected, known)
     ) as AsyncGenerator<VerifiedPage>
     for await (const page of pages) {
       if (pageCount++ === 0 && cursor !== undefined && session.version.strictOrder) {
