@@ -87,12 +87,11 @@ export abstract class SourceChoice {
     { mode, count }: ChoiceOptions,
     isExtra: boolean
   ): Generator<{ readonly peer: ServicePeer; readonly role: Role; readonly maySkip: boolean }> {
-    const peers = candidatesOf(this.init)
-    const isUnused = (peer: ServicePeer): boolean => this.find(peer)?.isLate ?? true
     const isWaitingForFirst = this.all.length === 1 && this.live[0]?.queue.isDone === false
-    if (!peers.some(isUnused) || (mode === 'look-up' && isWaitingForFirst && !isExtra)) {
+    if (!isExtra && (this.#isSettled(count) || (mode === 'look-up' && isWaitingForFirst))) {
       return
     }
+    const peers = candidatesOf(this.init)
     const listed = this.#findListed(MERGED_NODES, peers)
     // The node that is opened first sends the messages.
     const needed = peers
@@ -113,14 +112,19 @@ export abstract class SourceChoice {
     }
     // A late, discovered or seemingly unfit node is better than none.
     for (const peer of order) {
+      const { isLate = true } = this.find(peer) ?? {}
       const isStated = peer.listIndex !== undefined || peer.shards !== undefined
-      if (
-        isUnused(peer) &&
-        (this.live.length < least || (isStated && this.fillsGap(peer, this.live)))
-      ) {
+      if (isLate && (this.live.length < least || (isStated && this.fillsGap(peer, this.live)))) {
         yield { peer, role: isExtra ? 'extra' : 'sends', maySkip: false }
       }
     }
+  }
+
+  /** True if enough nodes were asked, and all are listed, work and serve every shard. That saves ranking the nodes for each answer. */
+  #isSettled(count: number): boolean {
+    const listed = inListedOrder(this.live.map(({ peer }) => peer))
+    const fit = listed.filter((peer) => !findUnserved([peer], this.shards, this.network).length)
+    return hasTopics(this.init.criteria) && fit.length >= Math.max(count, this.all.length)
   }
 
   /** The first listed nodes of each shard, in the app's order. An app can also push to a shard that is not among the network's. */
