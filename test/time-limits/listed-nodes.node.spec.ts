@@ -351,9 +351,12 @@ describe('several listed nodes, in a simulation', () => {
       )
       await world.clock.pass(8_000)
       expect(await missingWithin(1_000, 2_000)).to.deep.equal([1])
-      await world.clock.pass(6_000)
+      await world.clock.pass(4_000)
       expect(await run(store.count(HISTORY))).to.equal(130)
+      await world.clock.pass(1_500)
+      expect(await missingWithin(0, 2_000)).to.deep.equal([1])
       await run(download)
+      expect(await missingWithin(0, 400)).to.deep.equal([])
     })
 
     for (const [laterMs, strategy] of [

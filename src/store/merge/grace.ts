@@ -6,8 +6,7 @@ import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import type { FailuresInit } from '../session/failover.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
-import type { WalkInit } from '../walk/strategy.ts'
-import { DOWN_MS, GRACE_MS, isBehind, lagOf } from './lag.ts'
+import { DOWN_MS, GRACE_MS, isBehind, isBrief, isOccupied, lagOf } from './lag.ts'
 import type { Source } from './source.ts'
 import type { Patience, SourceSet } from './source-set.ts'
 
@@ -25,14 +24,6 @@ export function needsFirst(init: RequestContext): boolean {
   return init.policy?.needs === 'first' && inListedOrder(candidatesOf(init)).length > 1
 }
 
-/**
- * True if a call that can show doubt should neither ask a node for messages nor wait long for it, because the node is sending a download.
- * The ranges of `parallel` share one node on purpose.
- */
-export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
-  return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading === true
-}
-
 function skips(peer: ServicePeer, sources: SourceSet): boolean {
   const { init } = sources
   if (isBrief(init)) {
@@ -42,11 +33,6 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
   return isDown(peer, init) && !isNeeded
-}
-
-/** True for a call that can show doubt. */
-function isBrief({ policy }: RequestContext): boolean {
-  return policy?.needs === undefined
 }
 
 /** With `timeoutMs`, a node is down only if it has failed. */

@@ -2,6 +2,8 @@ import { monotonicNow, monotonicNowWithSleep as now } from '../../base/lib/async
 import { judge } from '../../base/lib/verdict.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { TimeoutError } from '../../errors.ts'
+import type { RequestContext } from '../session/session.ts'
+import type { WalkInit } from '../walk/strategy.ts'
 
 /** A node that answers this much later than another one is late, in milliseconds. */
 export const GRACE_MS = 1_000
@@ -92,4 +94,17 @@ export function lagOf(peer: ServicePeer): Lag {
 /** True if a node is late, or has lately refused requests as too many. */
 export function isBehind(peer: ServicePeer): boolean {
   return lagOf(peer).ms >= GRACE_MS || peer.pace?.isLimited === true
+}
+
+/** True for a call that can show doubt. */
+export function isBrief({ policy }: RequestContext): boolean {
+  return policy?.needs === undefined
+}
+
+/**
+ * True if a call that can show doubt should neither ask a node for messages nor wait long for it, because the node is sending a download.
+ * The ranges of `parallel` share one node on purpose.
+ */
+export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
+  return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading === true
 }

@@ -7,7 +7,7 @@ import { findUnserved, type Routed, servesTopic, toStatedTopics } from '../../ba
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
 import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
 import type { WalkInit } from '../walk/strategy.ts'
-import { isBehind } from './lag.ts'
+import { isBehind, isOccupied } from './lag.ts'
 import type { Role, Source } from './source.ts'
 
 export interface ChoiceOptions {
@@ -94,9 +94,9 @@ export abstract class SourceChoice {
     const peers = candidatesOf(this.init)
     const listed = this.#findListed(MERGED_NODES, peers)
     // The node that is opened first sends the messages.
-    const needed = peers
-      .filter((peer) => listed.includes(peer))
-      .sort((a, b) => Number(isBehind(a)) - Number(isBehind(b)))
+    const rank = (peer: ServicePeer): number =>
+      isBehind(peer) ? 2 : Number(isOccupied(peer, this.init))
+    const needed = peers.filter((peer) => listed.includes(peer)).sort((a, b) => rank(a) - rank(b))
     const order = new Set([...needed, ...(mode === 'all' ? [] : inListedOrder(peers)), ...peers])
     const least = isExtra ? this.live.length + 1 : 1
     const mayStandIn = (peer: ServicePeer): boolean =>
