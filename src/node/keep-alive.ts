@@ -1,7 +1,8 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { after, type Cancel, monotonicNow } from '../base/lib/async/clock.ts'
-import { type Link, linkOf } from '../base/peers/transport/link.ts'
+import { isWebSocket } from '../base/peers/model/addresses.ts'
+import { linkOf } from '../base/peers/transport/link.ts'
 import { ConnectionError, TimeoutError } from '../errors.ts'
 
 /** Options of {@link KeepAlive}. */
@@ -10,8 +11,10 @@ export interface KeepAliveOptions {
   readonly intervalMs: number
   /** How long a ping may go without any data in return, unless the link is busy, in milliseconds. */
   readonly timeoutMs: number
-  /** Resolves when a new socket to an address has opened, and keeps that for the next dial unless the signal is aborted. */
+  /** Resolves when a new WebSocket to an address has opened, and keeps that for the next dial unless the signal is aborted. */
   readonly openSocket?: (address: Multiaddr, signal: AbortSignal) => Promise<unknown> | undefined
+  /** True if nodes may push messages. Nothing announces a large one, so its silence cannot be told from a dead connection. */
+  readonly mayGetPushes?: () => boolean
 }
 
 /** Silent connections are compared with new sockets after this share of a ping's timeout. */
@@ -93,30 +96,31 @@ export class KeepAlive {
 
   /**
    * If several nodes fall silent at once, the device has either lost its network for a moment, or moved to another one. Only in the second
-   * case does a new socket open before a ping is answered. One silent node proves nothing, since it may be sending a large live message.
+   * case does a new socket open before a ping is answered. That is not so for TCP, where the system accepts a socket for a stalled node.
    */
   #compareWithNewSockets(): void {
-    const { timeoutMs, openSocket } = this.#options
+    const { timeoutMs, openSocket, mayGetPushes } = this.#options
     const sinceMs = monotonicNow() - SUSPECT_SHARE * timeoutMs
-    const links = [...this.#connections].map((connection) => ({
-      connection,
-      link: linkOf(connection)
-    }))
-    const isSilent = ({ isPinging, heardAtMs, busyUntilMs }: Link): boolean =>
-      isPinging && heardAtMs <= sinceMs && busyUntilMs <= monotonicNow()
-    const silent = links.filter(({ link }) => isSilent(link))
-    if (silent.length < 2 || links.some(({ link }) => link.heardAtMs > sinceMs)) {
+    const isQuiet = (connection: Connection): boolean =>
+      isWebSocket(connection.remoteAddr) && linkOf(connection).heardAtMs <= sinceMs
+    const isSilent = (connection: Connection): boolean =>
+      isQuiet(connection) &&
+      linkOf(connection).isPingOverdue &&
+      linkOf(connection).busyUntilMs <= monotonicNow() &&
+      !mayGetPushes?.()
+    const all = [...this.#connections]
+    const silent = all.filter(isSilent)
+    if (silent.length < 2 || !all.every(isQuiet)) {
       return
     }
-    for (const { connection, link } of silent.filter(
-      (one) => !this.#suspects.has(one.connection)
-    )) {
+    for (const connection of silent.filter((one) => !this.#suspects.has(one))) {
       const unwanted = new AbortController()
       this.#suspects.set(connection, unwanted)
       const onOpen = (): void => {
-        if (isSilent(link)) {
+        if (isSilent(connection)) {
           this.#suspects.delete(connection)
-          connection.abort(new TimeoutError('ping', Math.ceil(monotonicNow() - link.pingedAtMs)))
+          const waitedMs = Math.ceil(monotonicNow() - linkOf(connection).pingedAtMs)
+          connection.abort(new TimeoutError('ping', waitedMs))
         }
       }
       openSocket?.(connection.remoteAddr, unwanted.signal)?.then(onOpen, () => {})

@@ -73,7 +73,8 @@ export class StartedNode implements LightNode {
     this.#keepAlive = new KeepAlive({
       intervalMs: timings.pingIntervalMs,
       timeoutMs: timings.pingTimeoutMs,
-      openSocket: sockets.prepare
+      openSocket: sockets.prepare,
+      mayGetPushes: () => this.filterHost.receiver !== undefined
     })
     this.#reconnector = new Reconnector({
       peers: servicePeers,

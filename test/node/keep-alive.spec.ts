@@ -1,5 +1,6 @@
 import type { Connection, StreamCloseEvent } from '@libp2p/interface'
 import { byteStream, streamPair } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
 import { Deadline, delay } from '../../src/base/lib/async/deadline.ts'
 import { linkOf, type Transfer } from '../../src/base/peers/transport/link.ts'
@@ -19,6 +20,7 @@ function setUp(
   const aborted = Promise.withResolvers<Error>()
   const target = new EventTarget()
   const connection = Object.assign(target, {
+    remoteAddr: multiaddr('/ip4/127.0.0.1/tcp/1/ws'),
     abort: (error: Error) => {
       aborted.resolve(error)
       target.dispatchEvent(new Event('close'))
@@ -186,6 +188,14 @@ describe('KeepAlive', () => {
       expect(await second.aborted).to.include({ code: 'ERR_TIMEOUT', timeoutMs: 1_500 })
       expect(await Promise.race([first.aborted, delay(1_000)])).to.equal(undefined)
       await first.aborted
+    })
+
+    it('opens no socket if one of them is a TCP connection', async () => {
+      const { keepAlive, first, second, sockets } = setUpBoth()
+      first.connection.remoteAddr = multiaddr('/ip4/127.0.0.1/tcp/1')
+      keepAlive.check()
+      await Promise.all([first.aborted, second.aborted])
+      expect(sockets).to.deep.equal([])
     })
 
     it('opens no socket while an upload explains the silence', async () => {

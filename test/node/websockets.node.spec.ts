@@ -130,13 +130,13 @@ describe('closingWebSockets', () => {
     })
   }
 
-  it('prepares a socket for a WebSocket address only, and closes one that is not wanted', async () => {
+  it('prepares one socket for an address, and closes it if it is not wanted', async () => {
     const hole = await startBlackHole('websocket')
-    const address = multiaddr(`/ip4/127.0.0.1/tcp/${hole.port}`)
+    const address = multiaddr(`/ip4/127.0.0.1/tcp/${hole.port}/ws`)
     const { prepare } = closingWebSockets(webSockets())
     const unwanted = new AbortController()
+    await prepare(address, unwanted.signal)
     expect(prepare(address, unwanted.signal)).to.equal(undefined)
-    await prepare(address.encapsulate('/ws'), unwanted.signal)
     expect(hole.open()).to.equal(1)
     unwanted.abort()
     await hole.until(0)

@@ -123,6 +123,34 @@ describe('a link that dies, in a simulation', () => {
     await world.waitFor(node.close(), 10_000)
   })
 
+  it('is not mistaken for a large live message that both nodes are sending', async () => {
+    const { node, store } = await start({ nodeCount: 2, kbit: 400 })
+    const sizes: number[] = []
+    await endOf(() =>
+      new FilterClient(node).subscribe(criteria, ({ payload }) => sizes.push(payload.length))
+    )
+    await world.clock.pass(3_000)
+    world.network.publish(contentTopic, new Uint8Array(100_000))
+    await world.clock.pass(200)
+    await endOf(() => store.count(criteria))
+    await world.clock.pass(5_000)
+    expect(sizes).to.deep.equal([100_000])
+    expect(world.link.sockets.map(({ isAlive }) => isAlive)).to.deep.equal([true, true])
+    await world.waitFor(node.close(), 10_000)
+  })
+
+  it('is not suspected because of a long round trip', async () => {
+    const { node, store } = await start({ nodeCount: 2, latencyMs: 600 })
+    await endOf(() => store.count(criteria, { timeoutMs: 60_000 }))
+    const sockets = [...world.link.sockets]
+    for (let count = 0; count < 3; count++) {
+      await endOf(() => store.page(criteria))
+      await world.clock.pass(20_000)
+    }
+    expect(world.link.sockets).to.have.length(sockets.length)
+    await world.waitFor(node.close(), 10_000)
+  })
+
   it('is not suspected if only one node is silent', async () => {
     const { node, store } = await start({ nodeCount: 2 })
     await endOf(() => store.page(criteria))

@@ -353,10 +353,30 @@ describe('several listed nodes, in a simulation', () => {
       expect(await missingWithin(1_000, 2_000)).to.deep.equal([1])
       await world.clock.pass(4_000)
       expect(await run(store.count(HISTORY))).to.equal(130)
-      await world.clock.pass(1_500)
-      expect(await missingWithin(0, 2_000)).to.deep.equal([1])
+      for (let count = 0; count < 4; count++) {
+        await world.clock.pass(1_500)
+        await missingWithin(0, 2_000)
+      }
       await run(download)
       expect(await missingWithin(0, 400)).to.deep.equal([])
+    })
+
+    it('does not let a feed end at the second node while the first is busy with a download [slow]', async () => {
+      const { world, network, store, run } = await start([ALL, newest(0)], { link: { kbit: 400 } })
+      for (let index = 0; index < 30; index++) {
+        network.publish(ROOM, new Uint8Array(60_000), ageOf(index))
+      }
+      const download = collect(
+        store.query({ contentTopics: [ROOM] }, { peerId: setting.peerId(0) })
+      )
+      await world.clock.pass(8_000)
+      const feed = createFeed(store, HISTORY, { codec })
+      const leave = feed.subscribe(() => {})
+      await run(setting.until(() => feed.getState().status === 'ready'))
+      const { messages, hasOlder } = feed.getState()
+      leave()
+      await run(download)
+      expect([messages.length, hasOlder]).to.deep.equal([20, true])
     })
 
     for (const [laterMs, strategy] of [

@@ -11,6 +11,8 @@ export const ANY_NODE = { needs: 'any' } as const
 export interface MissingNode extends PeerFailure {
   readonly listIndex: number
   readonly isFirst: boolean
+  /** True if it works, but is sending a large page. */
+  readonly isDownloading?: boolean | undefined
 }
 
 /** How the library's own readers steer a call of the store client. */

@@ -33,7 +33,9 @@ export async function askPage<T>(
   const dropped: string[] = []
   const strategy = settings.strategy && collectDropped(settings.strategy, dropped)
   let failure: Error | undefined
-  const onMissing = ({ peerId, isFirst, error }: MissingNode): void => {
+  let isFirstBusy = false
+  const onMissing = ({ peerId, isFirst, isDownloading, error }: MissingNode): void => {
+    isFirstBusy ||= isFirst && isDownloading === true
     dropped.push(peerId)
     failure ??= isFirst ? createOutageError([{ peerId, error }]) : undefined
   }
@@ -48,7 +50,7 @@ export async function askPage<T>(
   })
   const from = place.after ?? place.around
   const tooShort = startsAfter(page, from) ? failure : undefined
-  if (tooShort && !isPatient) {
+  if ((tooShort || (isFirstBusy && !page.older)) && !isPatient) {
     return await askPage(store, settings, place, signal, true) // The first node may only be slow.
   }
   const before = from === undefined ? place.before : page.newer
