@@ -198,6 +198,16 @@ describe('KeepAlive', () => {
       expect(sockets).to.deep.equal([])
     })
 
+    it('opens no socket while a third connection is heard', async () => {
+      const { keepAlive, first, second, sockets } = setUpBoth()
+      const third = setUp(0, 0, keepAlive)
+      third.hearAlways(true)
+      keepAlive.check()
+      await Promise.all([first.aborted, second.aborted])
+      third.connection.dispatchEvent(new Event('close'))
+      expect(sockets).to.deep.equal([])
+    })
+
     it('opens no socket while an upload explains the silence', async () => {
       const { first, second, sockets } = setUpBoth()
       for (const test of [first, second]) {

@@ -340,9 +340,12 @@ describe('several listed nodes, in a simulation', () => {
     })
 
     it('lets count wait for a node that a page has left to its download [slow]', async () => {
-      const { world, network, store, run, missingWithin } = await start([newest(30), ALL], {
-        link: { kbit: 400 }
-      })
+      const { world, network, store, run, requestsTo, missingWithin } = await start(
+        [newest(30), ALL],
+        {
+          link: { kbit: 400 }
+        }
+      )
       for (let index = 0; index < 30; index++) {
         network.publish(ROOM, new Uint8Array(60_000), ageOf(index))
       }
@@ -352,6 +355,8 @@ describe('several listed nodes, in a simulation', () => {
       await world.clock.pass(8_000)
       expect(await missingWithin(1_000, 2_000)).to.deep.equal([1])
       await world.clock.pass(4_000)
+      // A probe would take the download for the node's lag.
+      expect(requestsTo(1).filter(({ isPage }) => !isPage)).to.have.length(1)
       expect(await run(store.count(HISTORY))).to.equal(130)
       for (let count = 0; count < 4; count++) {
         await world.clock.pass(1_500)
@@ -370,6 +375,7 @@ describe('several listed nodes, in a simulation', () => {
         store.query({ contentTopics: [ROOM] }, { peerId: setting.peerId(0) })
       )
       await world.clock.pass(8_000)
+      expect((await run(store.page(HISTORY))).missingPeerIds).to.deep.equal([setting.peerId(0)])
       const feed = createFeed(store, HISTORY, { codec })
       const leave = feed.subscribe(() => {})
       await run(setting.until(() => feed.getState().status === 'ready'))

@@ -11,8 +11,6 @@ export const ANY_NODE = { needs: 'any' } as const
 export interface MissingNode extends PeerFailure {
   readonly listIndex: number
   readonly isFirst: boolean
-  /** True if it works, but is sending a large page. */
-  readonly isDownloading?: boolean | undefined
 }
 
 /** How the library's own readers steer a call of the store client. */
@@ -27,6 +25,8 @@ export interface ReadPolicy {
    * - `first`: also throws at the end if the first one is down.
    */
   readonly needs?: 'any' | 'working' | 'first' | undefined
+  /** True if history must not seem to end only because the first node is busy with a download. */
+  readonly confirmsEnd?: boolean
   /** Gets each node that the result of `page` lacks. */
   readonly onMissing?: (node: MissingNode) => void
   /** The node to ask first. Its answers do not change the ranking. */

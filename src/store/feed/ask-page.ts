@@ -33,9 +33,7 @@ export async function askPage<T>(
   const dropped: string[] = []
   const strategy = settings.strategy && collectDropped(settings.strategy, dropped)
   let failure: Error | undefined
-  let isFirstBusy = false
-  const onMissing = ({ peerId, isFirst, isDownloading, error }: MissingNode): void => {
-    isFirstBusy ||= isFirst && isDownloading === true
+  const onMissing = ({ peerId, isFirst, error }: MissingNode): void => {
     dropped.push(peerId)
     failure ??= isFirst ? createOutageError([{ peerId, error }]) : undefined
   }
@@ -46,11 +44,11 @@ export async function askPage<T>(
     signal,
     strategy,
     timeoutMs: isPatient ? Infinity : undefined,
-    [POLICY]: { onMissing, needs: isPatient ? 'working' : undefined }
+    [POLICY]: { onMissing, confirmsEnd: true, needs: isPatient ? 'working' : undefined }
   })
   const from = place.after ?? place.around
   const tooShort = startsAfter(page, from) ? failure : undefined
-  if ((tooShort || (isFirstBusy && !page.older)) && !isPatient) {
+  if (tooShort && !isPatient) {
     return await askPage(store, settings, place, signal, true) // The first node may only be slow.
   }
   const before = from === undefined ? place.before : page.newer

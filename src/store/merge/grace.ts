@@ -29,7 +29,8 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   if (isBrief(init)) {
     const lag = lagOf(peer)
     lag.isStuck &&= peer.isDownloading === true
-    return lag.ms >= GRACE_MS || (lag.isStuck && isOccupied(peer, init)) || isTooBusy(peer, init)
+    const isStuck = lag.isStuck && isOccupied(peer, init) && !confirmsEnd(peer, sources)
+    return lag.ms >= GRACE_MS || isStuck || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
   return isDown(peer, init) && !isNeeded
@@ -63,12 +64,7 @@ async function wait(
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
-      // A call that is a download itself would gain little, and two of them would push each other's nodes out.
-      const isStuck =
-        source.role === 'lists' &&
-        usualMs < GRACE_MS &&
-        isOccupied(source.peer, init) &&
-        monotonicNow() - source.askedAtMs - usualMs >= limitMs
+      const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
       watch.wasOver =
         watch.lagMs >= limitMs || isStuck || (isBrief(init) && isTooBusy(source.peer, init))
       // If our own thread was blocked, the answer may be waiting behind the first check.
@@ -107,6 +103,26 @@ function review({ all, init }: SourceSet): void {
       lag.probe(usualMs).catch(() => {})
     }
   }
+}
+
+/** True if a call should go on without a list of hashes that waits behind another call's download. */
+function isBehindDownload(
+  { peer, role, askedAtMs }: Source,
+  sources: SourceSet,
+  usualMs: number,
+  limitMs: number
+): boolean {
+  const isOver = role === 'lists' && monotonicNow() - askedAtMs - usualMs >= limitMs
+  const hasEnded = sources.ready.every(({ page }) => page?.completeness !== 'more')
+  // A call that is a download itself would gain little, and two of them would push each other's nodes out.
+  const isQuick = usualMs < GRACE_MS
+  return (
+    isOver && isQuick && isOccupied(peer, sources.init) && !(hasEnded && confirmsEnd(peer, sources))
+  )
+}
+
+function confirmsEnd(peer: ServicePeer, sources: SourceSet): boolean {
+  return sources.init.policy?.confirmsEnd === true && sources.isFirst(peer)
 }
 
 function findUsualMs(answered: readonly Source[]): number {

@@ -50,7 +50,6 @@ export abstract class SourceChoice {
             peerId: peer.peerId,
             listIndex: Number(peer.listIndex),
             isFirst: this.isFirst(peer),
-            isDownloading: peer.isDownloading,
             error: failure.error
           }
         : []
