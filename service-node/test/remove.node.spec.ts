@@ -543,6 +543,8 @@ describe('removing messages', () => {
       const row = post('old', NOW - MINUTE)
       const database = await fill(await createDatabase(postgres), [row])
       const [node, other] = [await start(database), await start(database)]
+      // A node also starts if the database is too slow to connect, and then counts nothing.
+      await waitFor('the database', () => node.messageCount() + other.messageCount() === 2)
       await node.remove(row.hash)
       await waitFor('the count', () => other.messageCount() === 0)
       const { statusCode } = await push(
