@@ -110,6 +110,23 @@ describe('a link that dies, in a simulation', () => {
     }
   }
 
+  for (const nodeCount of [1, 2]) {
+    it(`delays a subscriber's page by less than 7 s after a sleep, at ${nodeCount === 1 ? 'one node' : 'two nodes'}`, async () => {
+      const { node, store } = await start({ nodeCount, keepsDeadConnections: false })
+      addHistory(6, 100)
+      await endOf(() => new FilterClient(node).subscribe(criteria, () => {}))
+      await endOf(() => store.page(criteria))
+      await world.clock.pass(3_000)
+      world.apply({ kind: 'sleep', forMs: 600_000 })
+      const wokeAtMs = performance.now()
+      const endedAtMs = await endOf(async () =>
+        expect((await store.page(criteria)).messages).to.have.length(6)
+      )
+      expect(endedAtMs - wokeAtMs).to.be.below(7_000)
+      await world.waitFor(node.close(), 10_000)
+    })
+  }
+
   it('is not mistaken for a link that is congested for three seconds', async () => {
     const { node, store } = await start({ nodeCount: 2 })
     await endOf(() => store.page(criteria))
