@@ -102,8 +102,8 @@ export function isBrief({ policy }: RequestContext): boolean {
 }
 
 /**
- * True if a call that can show doubt should neither ask a node for messages nor wait long for it, because the node is sending a download.
- * The ranges of `parallel` share one node on purpose.
+ * True if a node is sending a download, which a call that can show doubt should not wait behind. That excludes the ranges of `parallel`,
+ * which share one node on purpose.
  */
 export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
   return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading === true
