@@ -1,4 +1,4 @@
-import { setImmediate as nextTask } from 'node:timers/promises'
+import { setImmediate as nextTask, setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect } from 'chai'
@@ -39,11 +39,18 @@ describe('the messages that StoreClient.page keeps', () => {
     return store
   }
 
-  async function countInMemory(): Promise<number> {
-    await nextTask()
+  /** V8's optimiser holds on to objects while it works in the background, so this tries for a while to get down to the goal. */
+  async function countInMemory(goal: number): Promise<number> {
     setFlagsFromString('--expose-gc')
-    ;(runInNewContext('gc') as () => void)()
-    return downloaded.filter((payload) => payload.deref()).length
+    const collectGarbage = runInNewContext('gc') as () => void
+    const untilMs = performance.now() + 3_000
+    let count: number
+    do {
+      await sleep(10)
+      collectGarbage()
+      count = downloaded.filter((payload) => payload.deref()).length
+    } while (count > goal && performance.now() < untilMs)
+    return count
   }
 
   it('are those of the last page only, and need no timer that would keep Deno alive', async () => {
@@ -53,13 +60,13 @@ describe('the messages that StoreClient.page keeps', () => {
       return timeout(ms)
     }
     const store = await readPage()
-    expect(await countInMemory()).to.equal(5)
+    expect(await countInMemory(5)).to.equal(5)
     for (let index = 0; index < 20; index++) {
       const criteria = { contentTopics: [CONTENT_TOPIC], timeStart: BASE - BigInt(index) }
       await store.page(criteria)
     }
     // This function's frame may still hold the last page.
-    expect(await countInMemory()).to.be.within(5, 25)
+    expect(await countInMemory(25)).to.be.within(5, 25)
     expect(delays).to.deep.equal([])
     expect(store).to.be.instanceOf(StoreClient) // The client itself is still in use.
   })
@@ -71,6 +78,6 @@ describe('the messages that StoreClient.page keeps', () => {
     const before = countTimers()
     await readPage()
     expect(countTimers()).to.be.at.most(before)
-    expect(await countInMemory()).to.equal(0)
+    expect(await countInMemory(0)).to.equal(0)
   })
 })
