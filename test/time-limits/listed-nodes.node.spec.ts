@@ -366,8 +366,11 @@ describe('several listed nodes, in a simulation', () => {
       expect(await missingWithin(0, 400)).to.deep.equal([])
     })
 
-    it('does not let a feed end at the second node while the first is busy with a download [slow]', async () => {
-      const { world, network, store, run } = await start([ALL, newest(0)], { link: { kbit: 400 } })
+    /** Opens a feed while the first node, which has everything, is sending a download. The second has this many posts. */
+    const openFeedBesideDownload = async (count: number) => {
+      const { world, network, store, run } = await start([ALL, newest(count)], {
+        link: { kbit: 400 }
+      })
       for (let index = 0; index < 30; index++) {
         network.publish(ROOM, new Uint8Array(60_000), ageOf(index))
       }
@@ -375,14 +378,29 @@ describe('several listed nodes, in a simulation', () => {
         store.query({ contentTopics: [ROOM] }, { peerId: setting.peerId(0) })
       )
       await world.clock.pass(8_000)
-      expect((await run(store.page(HISTORY))).missingPeerIds).to.deep.equal([setting.peerId(0)])
+      const openedAtMs = performance.now()
       const feed = createFeed(store, HISTORY, { codec })
-      const leave = feed.subscribe(() => {})
-      await run(setting.until(() => feed.getState().status === 'ready'))
-      const { messages, hasOlder } = feed.getState()
-      leave()
+      const ready = Promise.withResolvers<void>()
+      const leave = feed.subscribe(({ status }) => status === 'ready' && ready.resolve())
+      const shownAfterMs = await run(ready.promise.then(() => performance.now() - openedAtMs))
+      const shown = feed.getState()
       await run(download)
-      expect([messages.length, hasOlder]).to.deep.equal([20, true])
+      await world.clock.pass(30_000)
+      const later = feed.getState()
+      leave()
+      return { shown, shownAfterMs, later }
+    }
+
+    it('does not show an empty feed while the first node is busy with a download [slow]', async () => {
+      const { shown } = await openFeedBesideDownload(0)
+      expect([shown.messages.length, shown.hasOlder]).to.deep.equal([20, true])
+    })
+
+    it('shows a small feed within two seconds beside a download, and then finds its older posts [slow]', async () => {
+      const { shown, shownAfterMs, later } = await openFeedBesideDownload(5)
+      expect(shown.messages).to.have.length(5)
+      expect(shownAfterMs).to.be.below(2_000)
+      expect(later).to.include({ hasOlder: true, error: undefined })
     })
 
     for (const [laterMs, strategy] of [

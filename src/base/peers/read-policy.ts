@@ -25,8 +25,8 @@ export interface ReadPolicy {
    * - `first`: also throws at the end if the first one is down.
    */
   readonly needs?: 'any' | 'working' | 'first' | undefined
-  /** True if history must not seem to end only because the first node is busy with a download. */
-  readonly confirmsEnd?: boolean
+  /** True if a page must not be empty only because the first node is busy with a download. */
+  readonly confirmsEmpty?: boolean
   /** Gets each node that the result of `page` lacks. */
   readonly onMissing?: (node: MissingNode) => void
   /** The node to ask first. Its answers do not change the ranking. */

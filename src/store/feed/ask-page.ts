@@ -44,7 +44,7 @@ export async function askPage<T>(
     signal,
     strategy,
     timeoutMs: isPatient ? Infinity : undefined,
-    [POLICY]: { onMissing, confirmsEnd: true, needs: isPatient ? 'working' : undefined }
+    [POLICY]: { onMissing, confirmsEmpty: true, needs: isPatient ? 'working' : undefined }
   })
   const from = place.after ?? place.around
   const tooShort = startsAfter(page, from) ? failure : undefined

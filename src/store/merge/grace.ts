@@ -29,7 +29,7 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   if (isBrief(init)) {
     const lag = lagOf(peer)
     lag.isStuck &&= peer.isDownloading === true
-    const isStuck = lag.isStuck && isOccupied(peer, init) && !confirmsEnd(peer, sources)
+    const isStuck = lag.isStuck && isOccupied(peer, init) && !confirmsEmpty(peer, sources)
     return lag.ms >= GRACE_MS || isStuck || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
@@ -113,16 +113,19 @@ function isBehindDownload(
   limitMs: number
 ): boolean {
   const isOver = role === 'lists' && monotonicNow() - askedAtMs - usualMs >= limitMs
-  const hasEnded = sources.ready.every(({ page }) => page?.completeness !== 'more')
+  const isEmpty = sources.ready.every(({ page }) => !page?.messages.length)
   // A call that is a download itself would gain little, and two of them would push each other's nodes out.
   const isQuick = usualMs < GRACE_MS
   return (
-    isOver && isQuick && isOccupied(peer, sources.init) && !(hasEnded && confirmsEnd(peer, sources))
+    isOver &&
+    isQuick &&
+    isOccupied(peer, sources.init) &&
+    !(isEmpty && confirmsEmpty(peer, sources))
   )
 }
 
-function confirmsEnd(peer: ServicePeer, sources: SourceSet): boolean {
-  return sources.init.policy?.confirmsEnd === true && sources.isFirst(peer)
+function confirmsEmpty(peer: ServicePeer, sources: SourceSet): boolean {
+  return sources.init.policy?.confirmsEmpty === true && sources.isFirst(peer)
 }
 
 function findUsualMs(answered: readonly Source[]): number {
