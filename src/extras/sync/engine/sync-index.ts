@@ -103,11 +103,6 @@ export class SyncIndex {
     return isNew
   }
 
-  /** Returns whether a message is in the index. */
-  has({ timestamp, hash }: SyncId): boolean {
-    return this.#entries.has(this.#toKey(timestamp, hash))
-  }
-
   /**
    * Removes all messages that are older than the given timestamp.
    *

@@ -120,18 +120,10 @@ export class SyncSession {
   #payloads = 0
   #receivedBytes = 0
   #outcome: SyncOutcome = 'in-sync'
-  #hasEnded = false
 
-  /**
-   * Creates a sync session.
-   *
-   * @throws an {@link InvalidArgumentError} if the time range in `init.window` is shorter than 8 ns
-   */
+  /** Creates a sync session. `init.window` must span at least {@link MIN_FINGERPRINT_SPAN}. */
   constructor(init: SyncSessionInit) {
     this.#init = init
-    if (init.window.timeEnd - init.window.timeStart < MIN_FINGERPRINT_SPAN) {
-      throw new InvalidArgumentError('window', `must span at least ${MIN_FINGERPRINT_SPAN} ns`)
-    }
   }
 
   /**
@@ -155,13 +147,12 @@ export class SyncSession {
 
   /**
    * Processes a payload from the peer. If you have not called {@link SyncSession.open}, the first
-   * payload starts the session in the responder role.
+   * payload starts the session in the responder role. A step with an `outcome` is the last.
    *
    * @throws an {@link InvalidMessageError} if the payload is malformed
    * @throws a {@link ProtocolViolationError} if the peer violates the protocol. Its `detail` is
    * `window` if the payload has a range outside the time window set by the initiator's first
-   * payload, `empty` if the first payload has no ranges, or `over` if the session has already
-   * ended.
+   * payload, or `empty` if the first payload has no ranges.
    * @throws a {@link LimitExceededError} if the peer sends too much
    */
   process(bytes: Uint8Array): SyncStep {
@@ -202,12 +193,6 @@ export class SyncSession {
   }
 
   #count(sizeBytes: number): void {
-    if (this.#hasEnded) {
-      throw new ProtocolViolationError(
-        'over',
-        'the peer sent a sync payload after the session ended'
-      )
-    }
     this.#receivedBytes += sizeBytes
     assertLimit(++this.#payloads, MAX_PAYLOADS, 'payloads')
     assertLimit(this.#receivedBytes, MAX_RECEIVED_BYTES, 'bytes')
@@ -238,7 +223,6 @@ export class SyncSession {
   }
 
   #end(outcome: SyncOutcome, reply?: EmptySyncPayload): SyncStep {
-    this.#hasEnded = true
     const scope = this.#scope
     const payload = scope?.layout === 'spec' ? { scope, ranges: [] } : reply
     return {
