@@ -188,11 +188,11 @@ export async function visitDatabase<T>(
  * @throws a {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the
  * other tab lets go
  */
-export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
+export async function deleteDatabase(name: string): Promise<void> {
   const start = async (): Promise<unknown> => await resultOf(indexedDB.deleteDatabase(name))
   try {
     startWaiting(name)
-    await waitFor(start, timeoutMs)
+    await waitFor(start, OPEN_TIMEOUT_MS)
   } catch (error) {
     throw toStorageError(error)
   }

@@ -1,12 +1,9 @@
 /** The part of the Web Locks API (`navigator.locks`) that this package uses. */
 export interface Locks {
-  /**
-   * Runs the callback while holding the lock. If `ifAvailable` is set and the lock is already held,
-   * the callback receives `null` instead.
-   */
+  /** Runs the callback while holding the lock. */
   request<T>(
     name: string,
-    options: { readonly signal?: AbortSignal; readonly ifAvailable?: boolean },
+    options: { readonly signal?: AbortSignal },
     callback: (lock: unknown) => Promise<T>
   ): Promise<T>
 }
