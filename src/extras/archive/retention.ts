@@ -133,22 +133,19 @@ export interface TriedMessage extends ArchivedMessage {
   readonly receipt?: Receipt | undefined
   /** What the codec wants to have saved. */
   readonly memo?: Uint8Array | undefined
+  readonly isUndecodable?: boolean | undefined
 }
 
 /** Records which messages a channel could decode, and their memos. A message that was ever decoded never counts as undecodable. */
 export async function reportDecoding(
   archive: ChannelArchive,
-  decoded: readonly TriedMessage[],
-  undecodable: readonly TriedMessage[]
+  tried: readonly TriedMessage[]
 ): Promise<void> {
-  for (const [topic, messages] of byTopic([...decoded, ...undecodable])) {
-    const results = new Map([
-      ...undecodable.map(({ messageHash }) => [toHex(messageHash), false] as const),
-      ...decoded.map(({ messageHash }) => [toHex(messageHash), true] as const)
-    ])
+  for (const [topic, messages] of byTopic(tried)) {
+    const results = new Map(messages.map((one) => [toHex(one.messageHash), !one.isUndecodable]))
     const resultOf = ({ isDecoded, messageHash }: Receipt): boolean | undefined =>
       isDecoded || (results.get(toHex(messageHash)) ?? isDecoded)
-    const memos = new Map(decoded.map(({ messageHash, memo }) => [toHex(messageHash), memo]))
+    const memos = new Map(messages.map(({ messageHash, memo }) => [toHex(messageHash), memo]))
     const newMemoOf = (receipt: Receipt): Pick<Receipt, 'memo'> | undefined => {
       const memo = memos.get(toHex(receipt.messageHash))
       return memo && !isSame(memo, receipt.memo) ? { memo } : undefined

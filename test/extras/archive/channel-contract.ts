@@ -6,7 +6,11 @@ import type {
   ChannelArchiveInit
 } from '../../../src/extras/archive/channel-archive.ts'
 import { readRemovals, removeForGood } from '../../../src/extras/archive/removals.ts'
-import { applyRetention, reportDecoding } from '../../../src/extras/archive/retention.ts'
+import {
+  applyRetention,
+  reportDecoding,
+  type TriedMessage
+} from '../../../src/extras/archive/retention.ts'
 import { collect, failure } from '../../helpers/collect.ts'
 import { archiveContract } from './contract.ts'
 import { history, identify, mixedHistory, stored, TOPICS, textsOf } from './messages.ts'
@@ -71,7 +75,7 @@ export function channelArchiveContract(
       const memo = Uint8Array.of(1, 2, 3)
       const tried = (await arrivalsOf(A)).map((message) => ({ ...message, memo }))
       const memos = async () => (await archive.receipts()).map((receipt) => receipt.memo)
-      await reportDecoding(archive, tried, [])
+      await reportDecoding(archive, tried)
       expect(await memos()).to.eql(tried.map(() => memo))
       await keep(4)
       await archive.prune({ maxCount: 3 })
@@ -80,7 +84,7 @@ export function channelArchiveContract(
       await archive.updateReceipts([tried[3]!.receipt], (receipt) => ({ ...receipt, erased }))
       for (let round = 0; round < 2; round++) {
         expect(await memos()).to.eql([undefined, undefined, undefined, undefined, memo])
-        await reportDecoding(archive, tried, [])
+        await reportDecoding(archive, tried)
       }
     })
 
@@ -187,7 +191,7 @@ export function channelArchiveContract(
 
     it('does not let a damaged copy hide the original', async () => {
       await archive.putMany([stored(1n, 'pay'), stored(2n, 'pay')])
-      await reportDecoding(archive, [], await readArrivals(archive, A, 0))
+      await reportDecoding(archive, (await readArrivals(archive, A, 0)).map(toUndecodable))
       expect((await arrivalsOf(A, 1))[0]).not.to.have.property('isCopy')
     })
 
@@ -215,14 +219,14 @@ export function channelArchiveContract(
       const many = history(40)
       const hashes = many.map(({ messageHash }) => messageHash)
       await archive.putMany(many, { coverage: { [nameOf(A)]: () => COMPLETE } })
-      await reportDecoding(archive, many.slice(0, 10), [])
-      await reportDecoding(archive, [], many)
+      await reportDecoding(archive, many.slice(0, 10))
+      await reportDecoding(archive, many.map(toUndecodable))
       await keep(20)
       expect(await collect(archive.walk())).to.deep.equal(many.toSpliced(10, 20))
       expect(await archive.has(hashes)).not.to.include(false)
       expect(await archive.getCoverage(nameOf(A))).to.deep.equal(COMPLETE)
 
-      await reportDecoding(archive, many.slice(-1), [])
+      await reportDecoding(archive, many.slice(-1))
       expect(await archive.has(hashes.slice(10, 30))).not.to.include(true)
       expect((await archive.getCoverage(nameOf(A)))?.compared).to.deep.equal([
         { ...ALWAYS, to: many[10]?.timestamp },
@@ -260,4 +264,8 @@ export function channelArchiveContract(
       }
     })
   })
+}
+
+function toUndecodable(message: TriedMessage): TriedMessage {
+  return { ...message, isUndecodable: true }
 }

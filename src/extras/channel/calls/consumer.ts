@@ -128,7 +128,7 @@ async function run<T>(
         consumer.handler(fromCopy(copy, content))
       )
       if (receipt.isDecoded === false) {
-        await reportDecoding(archive, [arrival], []) // Otherwise its copies would be delivered too.
+        await reportDecoding(archive, [arrival]) // Otherwise its copies would be delivered too.
       }
     }
     const isRefused = isWanted && content === undefined

@@ -248,8 +248,7 @@ export class Feed<T> {
     const { stores, topic } = this.#context
     let unsaved = 0
     let previous = this.arrival
-    const decoded: TriedMessage[] = []
-    const undecodable: TriedMessage[] = []
+    const tried: TriedMessage[] = []
     for (const message of arrivals) {
       const copy = toCopy(message, stores.secret)
       const isHere = isOnTopic(topic, message)
@@ -257,13 +256,12 @@ export class Feed<T> {
       this.unread.add(previous, message, copy, content)
       previous = message.arrival
       if (isHere) {
-        const result = content === undefined ? undecodable : decoded
-        result.push({ ...message, memo: content?.memo })
+        tried.push({ ...message, memo: content?.memo, isUndecodable: content === undefined })
       }
       const isOwn = content !== undefined && (content.isOwn || copy.isOwn)
       unsaved += Number(isOwn && message.arrival % MAX_UNSAVED_OWN > 0)
     }
-    reportDecoding(stores.archive, decoded, undecodable).catch(stores.report)
+    reportDecoding(stores.archive, tried).catch(stores.report)
     return unsaved < arrivals.length
   }
 

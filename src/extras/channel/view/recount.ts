@@ -104,8 +104,7 @@ export class Recount<T> {
     let previous = unread.tally.until
     const arrivals = await readArrivals(stores.archive, topic.contentTopic, previous)
     const due = arrivals.filter(({ arrival }) => arrival <= last)
-    const decoded: TriedMessage[] = []
-    const undecodable: TriedMessage[] = []
+    const tried: TriedMessage[] = []
     for (const message of due) {
       signal.throwIfAborted()
       const copy = toCopy(message, stores.secret)
@@ -117,8 +116,7 @@ export class Recount<T> {
       unread.add(previous, message, copy, content)
       previous = message.arrival
       if (isHere) {
-        const result = content === undefined ? undecodable : decoded
-        result.push({ ...message, memo: content?.memo })
+        tried.push({ ...message, memo: content?.memo, isUndecodable: content === undefined })
       }
     }
     signal.throwIfAborted()
@@ -126,7 +124,7 @@ export class Recount<T> {
       unread.miss(previous, due.length > 0 ? previous : last)
       unread.save()
       notify()
-      await reportDecoding(stores.archive, decoded, undecodable).catch(stores.report)
+      await reportDecoding(stores.archive, tried).catch(stores.report)
     }
   }
 }

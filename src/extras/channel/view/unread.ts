@@ -150,7 +150,7 @@ export class Unread {
       }
       this.save()
       notify()
-      await reportDecoding(stores.archive, message ? [message] : [], [])
+      await reportDecoding(stores.archive, message ? [message] : [])
     }
   }
 

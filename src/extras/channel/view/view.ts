@@ -233,7 +233,7 @@ export class View<T> {
         decoded.push(...(await this.#readStored(message, receipts, ({ about }) => about)))
       }
     }
-    reportDecoding(stores.archive, decoded, []).catch(stores.report)
+    reportDecoding(stores.archive, decoded).catch(stores.report)
     return oldest
   }
 
