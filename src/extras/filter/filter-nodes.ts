@@ -1,5 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { Deadline, until, type Work, withDeadline } from '../../base/lib/async/deadline.ts'
+import { Deadline, holdsWithin, type Work } from '../../base/lib/async/deadline.ts'
 import { toHex } from '../../base/lib/bytes.ts'
 import { Listeners, onOnline } from '../../base/lib/listeners.ts'
 import { judge } from '../../base/lib/verdict.ts'
@@ -113,9 +113,7 @@ export class FilterNodes implements PushReceiver, Work {
     this.#assign()
     const isDone = (): boolean =>
       this.#subscribers.size > 0 || this.#nodes.every(({ isIdle }) => isIdle)
-    await withDeadline('close', {}, CLOSE_TIMEOUT_MS, (signal) =>
-      until(this, isDone, signal)
-    ).catch(() => undefined)
+    await holdsWithin(this, isDone, CLOSE_TIMEOUT_MS)
     if (this.#subscribers.size === 0) {
       this.#stop()
     }

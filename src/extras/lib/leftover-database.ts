@@ -1,7 +1,8 @@
 // Opening a database creates it, and aborting its first upgrade should undo that. WebKit keeps it with version 0 instead, and its name
 // may be that of a user who has logged out. IndexedDB cannot delete on a condition, so a lock keeps all tabs from opening the database
 // between the check of its version and its deletion.
-import { after, timeoutSignal } from '../../base/lib/async/clock.ts'
+import { timeoutSignal } from '../../base/lib/async/clock.ts'
+import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { resultOf } from './indexed-db.ts'
 
 const LOCK = 'waku-light/database/'
@@ -64,8 +65,5 @@ async function findVersion(name: string): Promise<number | undefined> {
 
 /** Results in undefined if a task fails or takes too long. */
 function attempt<T>(task: () => Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve) => {
-    const giveUp = (): void => resolve(undefined)
-    task().then(resolve, giveUp).finally(after(PATIENCE_MS, giveUp))
-  })
+  return withDeadline('database', {}, PATIENCE_MS, task).catch(() => undefined)
 }

@@ -323,6 +323,22 @@ export async function until(
   }
 }
 
+/** Waits for a condition for a limited time, and returns whether it has come to hold. */
+export async function holdsWithin(
+  changing: Changing,
+  condition: () => boolean,
+  ms: number,
+  signal?: AbortSignal
+): Promise<boolean> {
+  try {
+    await withDeadline('wait', { signal }, ms, (deadline) => until(changing, condition, deadline))
+    return true
+  } catch {
+    signal?.throwIfAborted()
+    return false
+  }
+}
+
 /**
  * Checks a timeout.
  *

@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { ConnectionError, type PeerFailure } from '../../../errors.ts'
-import { until, withDeadline } from '../../lib/async/deadline.ts'
+import { holdsWithin, until, withDeadline } from '../../lib/async/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import type { ServiceAddress } from '../model/addresses.ts'
 import { Peer, type RequestLimits, type Service, servicesOf } from '../model/peer.ts'
@@ -145,9 +145,7 @@ export class PeerList {
       linkOf(peer.connectionIn(this.#libp2p) as Connection).ageMs > IDENTIFY_TIMEOUT_MS
     const isKnown = (): boolean => offering().length === 0 || offering().some(isSure)
     if (!isKnown()) {
-      await withDeadline('identify', { signal }, IDENTIFY_TIMEOUT_MS, (inner) =>
-        until(this, isKnown, inner)
-      ).catch(() => signal.throwIfAborted())
+      await holdsWithin(this, isKnown, IDENTIFY_TIMEOUT_MS, signal)
     }
     return offering().length > 0
   }
