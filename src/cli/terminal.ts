@@ -1,5 +1,6 @@
 import type { Readable, Writable } from 'node:stream'
 import { after, type Cancel } from '../base/lib/async/clock.ts'
+import { withSignals } from '../base/lib/async/deadline.ts'
 import { OutputClosed } from './failures.ts'
 
 /** What the command uses of its process. */
@@ -64,24 +65,13 @@ export class Terminal {
     if (lines.length === 0) {
       return
     }
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const abort = (): void => reject(signal.reason)
-    stdout.write(`${lines.map(escapeControls).join('\n')}\n`, (error) => {
-      if (error) {
-        const { code = '', message } = (stdout.errored ?? error) as NodeJS.ErrnoException
-        const isClosed = ['EPIPE', 'ECONNRESET', 'EOF'].includes(code)
-        reject(isClosed ? new OutputClosed() : new Error(`cannot write the output: ${message}`))
-      }
-      resolve()
-    })
-    if (signal.aborted) {
-      abort()
-    }
-    signal.addEventListener('abort', abort)
-    try {
-      await promise
-    } finally {
-      signal.removeEventListener('abort', abort)
+    const { promise, resolve } = Promise.withResolvers<NodeJS.ErrnoException | null | undefined>()
+    const text = `${lines.map(escapeControls).join('\n')}\n`
+    stdout.write(text, (error) => resolve(error && (stdout.errored ?? error)))
+    const error = await withSignals([signal], () => promise)
+    if (error) {
+      const isClosed = ['EPIPE', 'ECONNRESET', 'EOF'].includes(error.code ?? '')
+      throw isClosed ? new OutputClosed() : new Error(`cannot write the output: ${error.message}`)
     }
   }
 

@@ -1,3 +1,4 @@
+import { until } from '../../base/lib/async/deadline.ts'
 import { BLOCKED_PORT } from '../../base/lib/shared-texts.ts'
 import { formatPubsubTopic, type NetworkConfig } from '../../base/message/topics.ts'
 import { hasErrorCode } from '../../errors.ts'
@@ -164,15 +165,7 @@ function listShards(node: LightNode): readonly number[] | undefined {
 }
 
 async function waitForServices(node: LightNode, signal: AbortSignal): Promise<readonly Service[]> {
-  const { promise, resolve, reject } = Promise.withResolvers<readonly Service[]>()
-  const look = (): void => {
-    const { status, services } = node.state
-    if (status === 'ready' || status === 'incompatible') {
-      resolve(services)
-    }
-  }
-  const stop = node.onStateChange(look)
-  signal.addEventListener('abort', () => reject(signal.reason))
-  look()
-  return await promise.finally(stop)
+  const isKnown = (): boolean => ['ready', 'incompatible'].includes(node.state.status)
+  await until({ onChange: (listener) => node.onStateChange(listener) }, isKnown, signal)
+  return node.state.services
 }
