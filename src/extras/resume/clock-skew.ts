@@ -1,5 +1,6 @@
 import { toHex } from '../../base/lib/bytes.ts'
 import { MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
+import { trim } from '../../base/lib/trim.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { ArchiveKey } from '../archive/archive.ts'
 import type { ResumeSettings } from './options.ts'
@@ -93,15 +94,5 @@ export class ClockSkew {
       this.#comparedAtMs = Number.NEGATIVE_INFINITY
     }
     this.#originMs = originMs
-  }
-}
-
-/** Removes the oldest entries. */
-function trim(entries: Map<unknown, unknown>, maxSize: number): void {
-  for (const key of entries.keys()) {
-    if (entries.size <= maxSize) {
-      return
-    }
-    entries.delete(key)
   }
 }

@@ -1,3 +1,4 @@
+import { trim } from '../../../base/lib/trim.ts'
 import { addName } from '../../archive/aliases.ts'
 import type { MarkUpdates, Receipt } from '../../archive/channel-archive.ts'
 import { hasPayload } from '../../archive/receipts.ts'
@@ -43,10 +44,8 @@ export class DeletionIndex<T> {
 
   /** Notes in memory that a signer has deleted a target. */
   see(target: string, signed: Signed): void {
-    if (this.#seen.add(toName('deletion', target, signed)).size > MAX_SEEN) {
-      const [oldest = ''] = this.#seen
-      this.#seen.delete(oldest)
-    }
+    this.#seen.add(toName('deletion', target, signed))
+    trim(this.#seen, MAX_SEEN)
   }
 
   /** Returns the marks that note the same for good. */

@@ -1,6 +1,7 @@
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import { Listeners } from '../../../base/lib/listeners.ts'
 import type { TimeRange } from '../../../base/lib/ranges.ts'
+import { trim } from '../../../base/lib/trim.ts'
 import { replayId } from '../../../base/message/identity.ts'
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { type Arrival, type FreshReceipt, readArrivals } from '../../archive/arrivals.ts'
@@ -286,13 +287,9 @@ export class Feed<T> {
   }
 
   #announce(news: News<T>): void {
-    const announced = this.#announced
-    if (!announced.has(news.message.id)) {
-      announced.add(news.message.id)
-      if (announced.size > MAX_ANNOUNCED) {
-        const [oldest = ''] = announced
-        announced.delete(oldest)
-      }
+    if (!this.#announced.has(news.message.id)) {
+      this.#announced.add(news.message.id)
+      trim(this.#announced, MAX_ANNOUNCED)
       this.news.emit(news)
     }
   }
