@@ -59,7 +59,12 @@ export function rememberLast<T>(compute: (text: string) => T): (text: string) =>
   }
 }
 
+/** Returns up to 65,536 random bytes. */
+export function randomBytes(length: number): Uint8Array<ArrayBuffer> {
+  return crypto.getRandomValues(new Uint8Array(length))
+}
+
 /** Creates a random id of hexadecimal digits, two for each byte. */
 export function createRequestId(lengthBytes = 10): string {
-  return toHex(crypto.getRandomValues(new Uint8Array(lengthBytes)))
+  return toHex(randomBytes(lengthBytes))
 }

@@ -1,10 +1,10 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { whenReady } from '../lib/async/when-ready.ts'
 import { encodeText, fromHex, isSame, toHex } from '../lib/bytes.ts'
-import { type Hash, hashNatively, NATIVE_BYTES } from '../lib/native-sha256.ts'
+import { hashNatively, NATIVE_BYTES } from '../lib/native-sha256.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { EncodedContent } from './codec.ts'
-import type { WakuMessage } from './message.ts'
+import { hashParts, type WakuMessage } from './message.ts'
 
 /** Identifies the layout of `meta`: these bytes, the time of writing, random bytes, and the mark of the author's browser. */
 const PREFIX = /* @__PURE__ */ encodeText('wlc1')
@@ -194,10 +194,6 @@ function toContentParts(
   meta: Uint8Array = new Uint8Array()
 ): Uint8Array[] {
   return version === ENCRYPTED ? [payload] : [meta.subarray(0, MARK_START), payload]
-}
-
-function hashParts(parts: readonly Uint8Array[]): Hash {
-  return parts.reduce((hash, part) => hash.update(part), sha256.create()).digest()
 }
 
 /** With the prefix, an encrypted payload could spell the `meta` and the payload of another message, and take its id. */

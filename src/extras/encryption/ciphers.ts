@@ -2,7 +2,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes } from '@noble/hashes/utils.js'
-import { isSame } from '../../base/lib/bytes.ts'
+import { isSame, randomBytes } from '../../base/lib/bytes.ts'
 import { createKeyPair, type KeyPair, PUBLIC_KEY_BYTES, toKeyPair } from './keys.ts'
 
 export const NONCE_BYTES = 12
@@ -45,7 +45,7 @@ export async function encryptSymmetric(
   createPlain: CreatePlain,
   key: Uint8Array
 ): Promise<Uint8Array<ArrayBuffer>> {
-  const iv = crypto.getRandomValues(new Uint8Array(NONCE_BYTES))
+  const iv = randomBytes(NONCE_BYTES)
   const plain = createPlain(concatBytes(key, iv))
   const aes = await importSymmetricKey(key)
   return concatBytes(
@@ -75,7 +75,7 @@ export async function encryptAsymmetric(
   publicKey: Uint8Array,
   signingKey: Uint8Array | undefined
 ): Promise<Uint8Array<ArrayBuffer>> {
-  const counter = crypto.getRandomValues(new Uint8Array(IV_BYTES))
+  const counter = randomBytes(IV_BYTES)
   const ephemeral = signingKey ? deriveEphemeral(signingKey, counter) : createKeyPair()
   const { cipherKey, macKey } = toKeys(deriveSecret(ephemeral.privateKey, publicKey))
   const plain = createPlain(toParameters(ephemeral.publicKey, counter, macKey))

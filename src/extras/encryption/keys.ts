@@ -1,6 +1,6 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { fromBase64, toBase64 } from '../../base/lib/base64url.ts'
-import { encodeText, fromHex } from '../../base/lib/bytes.ts'
+import { encodeText, fromHex, randomBytes } from '../../base/lib/bytes.ts'
 import { assertText, isBytes } from '../../base/lib/checks.ts'
 import { unwrap, warnOnce } from '../../base/lib/input.ts'
 import { warnAboutTopic } from '../../base/message/topics.ts'
@@ -30,7 +30,7 @@ export interface KeyPair {
  * Creates a random symmetric key. Anyone who has the key can read the messages encrypted with it.
  */
 export function createKey(): Uint8Array<ArrayBuffer> {
-  return crypto.getRandomValues(new Uint8Array(KEY_BYTES))
+  return randomBytes(KEY_BYTES)
 }
 
 /**

@@ -1,6 +1,6 @@
 // Saves the results of a message's curve arithmetic. docs/more/security.md describes the construction, which is part of the format.
 import { concatBytes } from '@noble/hashes/utils.js'
-import { copyBytes, encodeText, isSame } from '../../base/lib/bytes.ts'
+import { copyBytes, encodeText, isSame, randomBytes } from '../../base/lib/bytes.ts'
 import type { MemoSlot } from '../../base/message/memo.ts'
 import { NONCE_BYTES, type SharedSecret, TAG_BYTES } from './ciphers.ts'
 import { PUBLIC_KEY_BYTES } from './keys.ts'
@@ -103,8 +103,4 @@ async function deriveMemoKey(readingKey: Uint8Array): Promise<CryptoKey> {
     false,
     ['encrypt', 'decrypt']
   )
-}
-
-function randomBytes(length: number): Uint8Array<ArrayBuffer> {
-  return crypto.getRandomValues(new Uint8Array(length))
 }

@@ -1,5 +1,5 @@
 import { wallNow } from '../../base/lib/async/clock.ts'
-import { encodeText } from '../../base/lib/bytes.ts'
+import { encodeText, randomBytes } from '../../base/lib/bytes.ts'
 import { assertKnownKeys, assertMethod, assertObject, assertText } from '../../base/lib/checks.ts'
 import { assertClock } from '../../base/lib/time.ts'
 import { assertTopic, parseContentTopic } from '../../base/message/topics.ts'
@@ -109,7 +109,7 @@ export async function uploadFile(
   assertClock(options.clock)
   assertWebCrypto()
   const { size, type, name = '' } = file as Blob & { readonly name?: string }
-  const place = { key: crypto.getRandomValues(new Uint8Array(KEY_BYTES)), prefix, pubsubTopic }
+  const place = { key: randomBytes(KEY_BYTES), prefix, pubsubTopic }
   const stored = await runTransfer('upload', size, options, clients.store, (transfer) =>
     new Uploader({
       lightPush: clients.lightPush,

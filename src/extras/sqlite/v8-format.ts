@@ -1,6 +1,7 @@
 // V8's serialisation format, in which the file keeps its records, for runtimes with another engine. It covers plain data, dates, maps,
 // sets and bytes. The tags are those of V8's src/objects/value-serializer.cc.
 import { Buffer } from 'node:buffer'
+import { toVarints } from '../../base/wire/protobuf.ts'
 
 export const HEADER = 0xff
 export const VERSION = 15
@@ -171,14 +172,7 @@ class Writer {
   }
 
   #tag(tag: string, ...varints: number[]): void {
-    const bytes = [tag.charCodeAt(0)]
-    for (let rest of varints) {
-      for (; rest >= 128; rest = Math.floor(rest / 128)) {
-        bytes.push(128 + (rest % 128))
-      }
-      bytes.push(rest)
-    }
-    this.#raw(bytes)
+    this.#raw([tag.charCodeAt(0), ...toVarints(varints)])
   }
 
   #raw(bytes: ArrayLike<number>): void {

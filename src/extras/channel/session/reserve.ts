@@ -1,6 +1,7 @@
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import { withDeadline } from '../../../base/lib/async/deadline.ts'
+import { randomBytes } from '../../../base/lib/bytes.ts'
 import { hasErrorCode } from '../../../errors.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { requestLock, type TabLocks } from '../../lib/locks.ts'
@@ -111,9 +112,7 @@ export class Reserve {
     const held = await this.#heldBytes()
     for (let bytes = this.#archive.reserveBytes ?? 0; bytes > held; bytes -= PIECE_BYTES) {
       // Random, because browsers compress.
-      const pieces = Array.from({ length: bytes / PIECE_BYTES }, () =>
-        crypto.getRandomValues(new Uint8Array(PIECE_BYTES))
-      )
+      const pieces = Array.from({ length: bytes / PIECE_BYTES }, () => randomBytes(PIECE_BYTES))
       try {
         await this.#archive.putMany([], { marks: { [RESERVE]: pieces, [RESERVE_BYTES]: bytes } })
         return

@@ -1,6 +1,6 @@
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
 import { delay } from '../../../base/lib/async/deadline.ts'
-import { isSame } from '../../../base/lib/bytes.ts'
+import { isSame, randomBytes } from '../../../base/lib/bytes.ts'
 import { isBytes } from '../../../base/lib/checks.ts'
 import { Listeners } from '../../../base/lib/listeners.ts'
 import { replayId } from '../../../base/message/identity.ts'
@@ -225,10 +225,6 @@ export async function openStores(init: StoresInit, ending: AbortController): Pro
     stores.check().catch(() => {}) // Recovery tries again.
   })
   return stores
-}
-
-function randomBytes(length: number): Uint8Array {
-  return crypto.getRandomValues(new Uint8Array(length))
 }
 
 /** Reports the rejections of all methods of an object, whoever calls them. */
