@@ -1,4 +1,4 @@
-import { type Pauses, retry } from '../../base/lib/async/backoff.ts'
+import { Pauses, retry } from '../../base/lib/async/backoff.ts'
 import { isOffline, onOnline } from '../../base/lib/listeners.ts'
 import { addRange, cutRanges, later, type TimeRange } from '../../base/lib/ranges.ts'
 import { fromMilliseconds, NANOSECONDS_PER_MS } from '../../base/lib/time.ts'
@@ -7,7 +7,6 @@ import type { StoredMessage } from '../../base/message/message.ts'
 import type { FilterSubscription } from '../filter/options.ts'
 import type { ListedKey } from './comparing.ts'
 import type { Context } from './context.ts'
-import { createPauses } from './options.ts'
 import { markLate, type Scope } from './scope.ts'
 import type { ResumeState } from './state.ts'
 import { toPeerError } from './store-nodes.ts'
@@ -58,7 +57,7 @@ export class FollowedTopic {
     this.#context = context
     this.scope = scope
     this.#compareNow = compareNow
-    this.#pauses = createPauses(context.settings)
+    this.#pauses = new Pauses(context.settings)
   }
 
   get isLive(): boolean {

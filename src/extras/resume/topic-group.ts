@@ -1,4 +1,4 @@
-import type { Pauses } from '../../base/lib/async/backoff.ts'
+import { Pauses } from '../../base/lib/async/backoff.ts'
 import { Semaphore } from '../../base/lib/async/concurrency.ts'
 import { onOnline } from '../../base/lib/listeners.ts'
 import type { PeerFailure } from '../../errors.ts'
@@ -6,7 +6,6 @@ import { compareTails, type ListedKey, toBatches } from './comparing.ts'
 import { type StoreContext, toBackground } from './context.ts'
 import { compareOwed, compareUnsettled, repeatUnverified, settle, verify } from './cross-check.ts'
 import type { FollowedTopic } from './followed-topic.ts'
-import { createPauses } from './options.ts'
 import { catchUp, fillGaps, needsFilling, readOlder } from './reading.ts'
 import type { Scope } from './scope.ts'
 import { type NodeRequest, toPeerError } from './store-nodes.ts'
@@ -38,8 +37,8 @@ export class TopicGroup {
     const sample = (): Scope | undefined => [...this.topics][0]?.scope
     this.#context = { ...context, nodes: context.nodes.forGroup({ sample, onForbidden }) }
     this.#background = toBackground(this.#context)
-    this.#latest = createPauses(context.settings)
-    this.#older = createPauses(context.settings)
+    this.#latest = new Pauses(context.settings)
+    this.#older = new Pauses(context.settings)
   }
 
   /** Starts {@link TopicGroup.verify} for nobody to wait for. If it fails, the loop for older messages tries again. */
