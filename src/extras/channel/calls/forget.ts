@@ -7,6 +7,7 @@ import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { type SavedCoverage, toScopeName } from '../../resume/scope.ts'
 import { findLocks } from '../options.ts'
+import { rethrowUnlessFull } from '../session/reserve.ts'
 import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 import { POLL_MS, reachProcess, reachTabs, type Users } from '../session/users.ts'
 import { NEEDS, OVERFLOW, type Topic, toNeedKey, USED } from '../topics.ts'
@@ -181,10 +182,5 @@ async function deletePositions(
       (coverage, scope): SavedCoverage =>
         unwatched.includes(scope) ? { ...coverage, seen: undefined } : coverage
     )
-    .catch((error: unknown) => {
-      // The position is gone, which is what frees the room.
-      if (!hasErrorCode(error, 'ERR_STORAGE_FULL')) {
-        throw error
-      }
-    })
+    .catch(rethrowUnlessFull) // The position is gone, which is what frees the room.
 }

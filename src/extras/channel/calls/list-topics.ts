@@ -1,8 +1,9 @@
+import { definedOnly } from '../../../base/lib/checks.ts'
 import { byTopic, isKept } from '../../archive/receipts.ts'
 import { sizeOf } from '../../archive/retention.ts'
 import { isUnpublished } from '../../outbox/withdrawals.ts'
 import type { ChannelStorage, StorageContents } from '../session/stores.ts'
-import { isOnTopic, NEEDS, READ, type Topic, toKey, toNeedKey } from '../topics.ts'
+import { fromKey, isOnTopic, NEEDS, READ, type Topic, toKey, toNeedKey } from '../topics.ts'
 import { assertStorage, visitStorage } from './visit-storage.ts'
 
 /** A summary of the data stored for one topic, as returned by {@link listTopics}. */
@@ -59,7 +60,7 @@ async function readTopics({ archive, outbox }: StorageContents): Promise<StoredT
       receipts.get(topic.contentTopic)?.filter((one) => isKept(one) && isOnTopic(topic, one)) ?? []
     const prefix = toNeedKey(topic, '')
     return {
-      ...topic,
+      ...definedOnly(topic),
       messages: new Set(kept.map(({ id }) => id)).size,
       bytes: sizeOf(kept),
       unsent: entries.filter((one) => toKey(one) === key && isUnpublished(one)).length,
@@ -68,9 +69,4 @@ async function readTopics({ archive, outbox }: StorageContents): Promise<StoredT
         .sort()
     }
   })
-}
-
-function fromKey(key: string): Pick<StoredTopic, 'contentTopic' | 'pubsubTopic'> {
-  const [contentTopic, pubsubTopic] = JSON.parse(key) as [string, string?]
-  return pubsubTopic === undefined ? { contentTopic } : { contentTopic, pubsubTopic }
 }
