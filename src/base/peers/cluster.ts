@@ -12,6 +12,8 @@ import { SET_NETWORK } from '../lib/shared-texts.ts'
 import {
   assertNetworkConfig,
   formatPubsubTopic,
+  MAX_CLUSTER_ID,
+  MAX_SHARD,
   type NetworkConfig,
   toShard
 } from '../message/topics.ts'
@@ -238,9 +240,6 @@ const KNOWN_SHARDS: Readonly<Record<number, readonly number[]>> = {
   3: EIGHT_SHARDS,
   16: [32]
 }
-
-const MAX_CLUSTER_ID = 0xffff
-const MAX_SHARD = 1023
 
 /**
  * Derives the network from a node's metadata. Metadata lists the shards that the node serves, not those of the network. So the
