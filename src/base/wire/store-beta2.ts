@@ -2,6 +2,7 @@ import { InvalidMessageError } from '../../errors.ts'
 import {
   type HistoryRpc as EncodedHistoryRpc,
   type Index as EncodedIndex,
+  type PagingInfo as EncodedPagingInfo,
   HistoryRpcFields,
   IndexFields
 } from './generated/store-beta2.ts'
@@ -57,12 +58,6 @@ export interface HistoryIndexBeta2 {
 
 const FORWARD = 0
 const BACKWARD = 1
-
-interface EncodedPagingInfo {
-  pageSize?: bigint
-  cursor?: Uint8Array<ArrayBuffer>
-  direction?: number
-}
 
 function toPagingInfo({
   pageSize = 0n,

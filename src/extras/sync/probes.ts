@@ -2,13 +2,14 @@
 import { isSame } from '../../base/lib/bytes.ts'
 import { decodeSyncPayload, encodeSyncPayload } from '../../base/wire/sync.ts'
 import {
+  type RangeBounds,
   SYNC_PAYLOAD_LIMITS,
   type SyncId,
   type SyncPayload,
   type SyncRange
 } from '../../base/wire/sync-payload.ts'
 import { MIN_FINGERPRINT_SPAN } from './engine/reply.ts'
-import type { SyncBounds, SyncIndex } from './engine/sync-index.ts'
+import type { SyncIndex } from './engine/sync-index.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
 
 /** A peer with the same range as ours starts it a little later, because of jitter and clocks. In nanoseconds. */
@@ -73,7 +74,7 @@ export async function requestSample(
   window: SyncWindow,
   onRequest: (sample: SyncId) => void
 ): Promise<void> {
-  let bounds: SyncBounds | undefined = { lower: window.timeStart, upper: window.timeEnd }
+  let bounds: RangeBounds | undefined = { lower: window.timeStart, upper: window.timeEnd }
   for (let round = 0; bounds !== undefined && round < MAX_DESCENT; round++) {
     // Only a list of items makes the peer transfer messages; a fingerprint never does.
     const { fingerprint } = ours.summarize(bounds)

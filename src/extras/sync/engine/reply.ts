@@ -4,11 +4,12 @@ import {
   compareSyncIds,
   type FingerprintRange,
   type ItemSetRange,
+  type RangeBounds,
   type SyncId,
   type SyncPayload,
   type SyncRange
 } from '../../../base/wire/sync-payload.ts'
-import type { SyncBounds, SyncIndex } from './sync-index.ts'
+import type { SyncIndex } from './sync-index.ts'
 
 /** How to reply to a peer. */
 export interface ReplyOptions {
@@ -90,7 +91,7 @@ export class Reply {
   }
 
   /** Marks a range as reconciled. A range within a single time needs no reply: the next range starts at that time again. */
-  skip({ lower, upper }: SyncBounds): void {
+  skip({ lower, upper }: RangeBounds): void {
     const last = this.ranges.at(-1)
     if (last?.type === 'skip') {
       this.ranges.pop()
@@ -151,11 +152,11 @@ export class Reply {
   }
 
   /** True if the reply is long enough to leave a range for the next round. Skips do not count, so every round makes progress. */
-  #canPostpone({ lower, upper }: SyncBounds): boolean {
+  #canPostpone({ lower, upper }: RangeBounds): boolean {
     return this.#sizeBytes > MAX_REPLY_BYTES && upper - lower >= MIN_FINGERPRINT_SPAN
   }
 
-  #sendFingerprints(bounds: SyncBounds, cuts: readonly bigint[] = []): void {
+  #sendFingerprints(bounds: RangeBounds, cuts: readonly bigint[] = []): void {
     let { lower } = bounds
     for (const upper of [...cuts, bounds.upper]) {
       const { fingerprint } = this.#index.summarize({ lower, upper })
@@ -166,7 +167,7 @@ export class Reply {
   }
 
   #openItemSet(
-    { lower, upper, upperHash }: SyncBounds,
+    { lower, upper, upperHash }: RangeBounds,
     reconciled: boolean,
     items: SyncId[]
   ): OpenItemSet {
@@ -189,7 +190,7 @@ export function isSettled(ranges: readonly SyncRange[]): boolean {
  */
 export function splitRange(
   index: SyncIndex,
-  { lower, upper }: SyncBounds,
+  { lower, upper }: RangeBounds,
   maxParts: number
 ): bigint[] {
   const first = index.rank(lower)

@@ -5,7 +5,7 @@ import {
   assertSyncTime,
   HASH_BYTES
 } from '../../../base/wire/sync-bytes.ts'
-import type { SyncId } from '../../../base/wire/sync-payload.ts'
+import type { RangeBounds, SyncId } from '../../../base/wire/sync-payload.ts'
 import {
   ENTRY_WORDS,
   Entries,
@@ -25,17 +25,6 @@ export interface SyncTopics {
 export interface SyncFilter {
   readonly pubsubTopics: readonly string[]
   readonly contentTopics: readonly string[]
-}
-
-/**
- * The bounds of a range of message ids. The range starts at the timestamp `lower` with an all-zero
- * hash (inclusive), and ends at the timestamp `upper` with the hash `upperHash` (exclusive). If
- * `upperHash` is omitted, an all-zero hash is used.
- */
-export interface SyncBounds {
-  readonly lower: bigint
-  readonly upper: bigint
-  readonly upperHash?: Uint8Array | undefined
 }
 
 /** Summarises the messages in a sync range by their count and fingerprint. */
@@ -131,7 +120,7 @@ export class SyncIndex {
   }
 
   /** Counts the messages in a range and computes the range's fingerprint. */
-  summarize({ lower, upper, upperHash }: SyncBounds): SyncSummary {
+  summarize({ lower, upper, upperHash }: RangeBounds): SyncSummary {
     const sum = new Uint32Array(HASH_WORDS)
     const before = this.#sumBefore(lower, undefined, sum)
     const count = this.#sumBefore(upper, upperHash, sum) - before
@@ -141,7 +130,7 @@ export class SyncIndex {
   /**
    * Yields the ids of the messages in a range, in order. Do not insert or prune while iterating.
    */
-  *entries({ lower, upper, upperHash }: SyncBounds): Generator<SyncId, void, undefined> {
+  *entries({ lower, upper, upperHash }: RangeBounds): Generator<SyncId, void, undefined> {
     const to = this.#sumBefore(upper, upperHash)
     for (const entry of this.#entries.slice(this.rank(lower), to)) {
       yield { timestamp: toTime(entry), hash: toBytes(entry.words, entry.offset + HASH_OFFSET) }
@@ -153,7 +142,7 @@ export class SyncIndex {
    * itself is returned, and `lower` and `upper` are ignored. Otherwise, the result is a new index
    * that holds only the matching messages between `lower` and `upper`.
    */
-  select(filter: SyncFilter, { lower, upper }: SyncBounds): SyncIndex {
+  select(filter: SyncFilter, { lower, upper }: RangeBounds): SyncIndex {
     const allowed = this.#topics.select(filter)
     if (allowed === undefined) {
       return this
