@@ -80,6 +80,15 @@ const APP = `
     render(Object.entries(lists).map(([id, args]) => <Probe key={id} id={id} args={args} />))
   }
 
+  /** Renders the probes again at an interval, with the count in \`tick\`. Resolves after the last time. */
+  export async function repeat(lists, intervalMs, times) {
+    for (globalThis.tick = 1; ; globalThis.tick++) {
+      probe(lists)
+      if (globalThis.tick === times) return
+      await new Promise((resolve) => setTimeout(resolve, intervalMs))
+    }
+  }
+
   function Scroller({ style }) {
     const feed = useFeed(scope.node, { contentTopics: [scope.topic] }, { codec, pageSize: 10 })
     return (
@@ -175,6 +184,11 @@ describe('the live feed in React [slow]', () => {
       async () => (await tab.locator(`#${id}`).textContent()) === words
     )
   const loadOlder = (id: string) => tab.evaluate(`page.results.${id}.at(-1).loadOlder()`)
+  /** Returns what a probe has rendered since the last call, without repetitions. */
+  const takeRenders = (id: string) =>
+    tab.evaluate<string[]>(
+      `[...new Set(page.results.${id}.splice(0).map((one) => [one.status, ...one.messages.map(({ data }) => data)].join(' ')))]`
+    )
   const CRITERIA = '{ contentTopics: [topic] }'
 
   it('starts during an outage, and then pages, posts and follows in Strict Mode', async () => {
@@ -419,6 +433,44 @@ describe('the live feed in React [slow]', () => {
     await call('probe', { a: `node, ${criteria}, { codec }` })
     await says('a', 'failed closed ERR_INVALID_ARGUMENT')
     expect(await tab.evaluate('page.results.a.at(-1).error.message')).to.include('on every render')
+  })
+
+  for (const isUp of [true, false]) {
+    it(`stops asking a node that is ${isUp ? 'up' : 'down'} for values that change on every render, until they are stable`, async () => {
+      const service = await open(1)
+      if (!isUp) await service.stop()
+      await provideNode(service.address)
+      const lists = {
+        start: `node, { contentTopics: [topic], timeStart: new Date(Date.now() - 86_400_000) }, { codec }`,
+        around: `node, ${CRITERIA}, { codec, around: new Date() }`,
+        random: `node, ${CRITERIA}, { codec: { ...codec, keyId: String(Math.random()) } }`
+      }
+      await call('repeat', lists, 20, 100)
+      for (const id of Object.keys(lists)) await says(id, 'failed closed ERR_INVALID_ARGUMENT')
+      const calls = await tab.evaluate('page.calls')
+      await takeRenders('start')
+      await call('repeat', lists, 20, 75)
+      expect(await takeRenders('start')).to.deep.equal(['failed'])
+      expect(await tab.evaluate('page.calls')).to.deep.equal(calls)
+
+      if (!isUp) await service.start()
+      await call('probe', { start: `node, ${CRITERIA}, { codec }` })
+      await says('start', 'ready ready m0 1')
+    })
+  }
+
+  it('follows a user who types a room name or drags a date', async () => {
+    const service = await open(1)
+    await provideNode(service.address)
+    const lists = {
+      room: `node, { contentTopics: [tick < 300 ? '/team-chat/1/' + tick + '/plain' : topic] }, { codec }`,
+      date: `node, { contentTopics: [topic], timeStart: new Date(tick) }, { codec }`
+    }
+    await call('repeat', lists, 16, 300)
+    for (const id of Object.keys(lists)) {
+      await says(id, 'ready ready m0 1')
+      expect(await takeRenders(id)).to.not.include('failed')
+    }
   })
 
   for (const [name, style, end] of [

@@ -1,13 +1,18 @@
-import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
+import { useEffect, useMemo, useState, useSyncExternalStore } from 'react'
+import { every, wallNow } from '../../base/lib/async/clock.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
 import type { StoreCriteria } from '../../store/model/criteria.ts'
 import { createFeedSource, type UseFeedOptions, type UseFeedResult } from './feed-source.ts'
-import { useNode } from './use-node.ts'
+import { type NodeOutcome, useNode } from './use-node.ts'
 
-/** How many feeds in a row may be replaced just as their first page arrives, before we take it for a loop. */
-const MAX_MISSES = 3
+/** On a busy page, a dragged slider causes misses too. So the hook stops asking early, but fails late. */
+const MISSES_TO_PAUSE = 4
+const MISSES_TO_FAIL = 200
+const PROBE_MS = 2
+const RECOVERY_MS = 1_000
+const LOOP = 'or options change on every render; store values such as `new Date()` in React state'
 
 /**
  * Lists the newest messages, adds new ones as they arrive, and loads older ones on request, like
@@ -16,7 +21,7 @@ const MAX_MISSES = 3
  *
  * You can pass the criteria and options inline, because the hook compares them by value. It opens a
  * new feed whenever a value or the codec's `keyId` changes, so keep values such as `new Date()` in
- * state. If a value changes on every render, the hook fails.
+ * state. If a value changes on every render, the hook fails until that stops.
  *
  * Components share a feed if they pass the same light node and equal criteria and options. They
  * must also pass the very same `codec` and `strategy` objects when they open the feed. An unused
@@ -40,10 +45,16 @@ export function useFeed<T>(
   criteria: Omit<StoreCriteria, 'timeEnd'>,
   options: UseFeedOptions<T>
 ): UseFeedResult<T> {
-  const outcome = useNode(node)
   const [component] = useState({})
-  const [loop, setLoop] = useState<Error>()
   const key = describe(criteria, options)
+  const misses = useMisses(key)
+  const isLoop = misses >= MISSES_TO_FAIL
+  const loop = useMemo(
+    () => (isLoop ? { error: new InvalidArgumentError('criteria', LOOP) } : {}),
+    [isLoop]
+  )
+  const given = useNode(node)
+  const outcome: NodeOutcome = misses < MISSES_TO_PAUSE ? given : loop
   // A page that is left over from another date or key would be the wrong start for this feed.
   const keyOfPage = useMemo(() => key, [options?.initialPage])
   const firstOptions = useMemo(
@@ -51,39 +62,26 @@ export function useFeed<T>(
     [key]
   )
   const source = useMemo(
-    () =>
-      createFeedSource(loop ? { error: loop } : outcome, {
-        key,
-        component,
-        criteria,
-        options: firstOptions
-      }),
-    [outcome.node, outcome.error, loop, key]
+    () => createFeedSource(outcome, { key, component, criteria, options: firstOptions }),
+    [outcome.node, outcome.error, key]
   )
-  const state = useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
-  useLoopCheck(source.getState, state, setLoop)
-  return state
+  return useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
 }
 
-/** With a time such as `new Date()`, the render that would show a feed's first page opens another feed instead, over and over. */
-function useLoopCheck<T>(
-  getState: () => UseFeedResult<T>,
-  { status }: UseFeedResult<T>,
-  fail: (error: Error) => void
-): void {
-  const last = useRef({ getState, status, misses: 0 })
+/**
+ * Renders again after each change of `key`, as soon as the clock has moved. Only a value such as `new Date()` differs in that render.
+ * Returns how many times in a row it has.
+ */
+function useMisses(key: string): number {
+  const [probe, setProbe] = useState({ key, misses: 0 })
+  const misses = useMemo(() => (probe.key === key ? 0 : probe.misses + 1), [probe])
   useEffect(() => {
-    const before = last.current
-    const isMiss =
-      before.getState !== getState &&
-      before.status === 'loading' &&
-      before.getState().status === 'ready'
-    last.current = { getState, status, misses: isMiss ? before.misses + 1 : 0 }
-    if (last.current.misses > MAX_MISSES) {
-      const problem = 'change on every render; store values such as `new Date()` in React state'
-      fail(new InvalidArgumentError('criteria', `or options ${problem}`))
-    }
-  })
+    const startMs = wallNow()
+    const render = (): unknown => wallNow() !== startMs && setProbe({ key, misses })
+    const isStable = probe.key === key && misses === 0
+    return isStable ? undefined : every(misses < MISSES_TO_FAIL ? PROBE_MS : RECOVERY_MS, render)
+  }, [key, probe])
+  return misses
 }
 
 /** Returns the same text for arguments that are written again with the same values, or with another initial page. */
