@@ -473,6 +473,42 @@ describe('the live feed in React [slow]', () => {
     }
   })
 
+  for (const isClosedFirst of [true, false]) {
+    it(`clears the list of a light node that is closed ${isClosedFirst ? 'before' : 'after'} a new promise is passed`, async () => {
+      const service = await open(1)
+      const initialPage = await readPage(service.address)
+      const messages = initialPage.messages.map((one) => ({ ...one, data: 'private' }))
+      await tab.evaluate(`page.scope.initialPage = ${JSON.stringify({ ...initialPage, messages })}`)
+      await provideNode(service.address)
+      const lists = { a: `node, ${CRITERIA}, { codec, initialPage }` }
+      await call('probe', lists)
+      await says('a', 'ready ready private 1')
+      await tab.evaluate('void (globalThis.alice = page.scope.node)')
+      const logOut = () => tab.evaluate('alice.then((node) => node.close())')
+      if (isClosedFirst) {
+        await logOut()
+        await says('a', 'failed closed private 1 ERR_CLOSED')
+      }
+
+      await takeRenders('a')
+      await tab.evaluate(
+        'void (page.scope.node = new Promise((resolve) => (globalThis.logIn = resolve)))'
+      )
+      await call('probe', lists)
+      if (!isClosedFirst) {
+        await waitFor('a render', () => tab.evaluate('page.results.a.length'))
+        expect(await takeRenders('a')).to.deep.equal(['ready private'])
+        await logOut()
+      }
+      await says('a', 'loading connecting')
+      await tab.evaluate(
+        `logIn(page.scope.createLightNode({ serviceNodes: ['${service.address}'] }))`
+      )
+      await says('a', 'ready ready m0 1')
+      expect(await takeRenders('a')).to.deep.equal(['loading', 'ready m0'])
+    })
+  }
+
   for (const [name, style, end] of [
     ['a feed', {}, 1e6],
     ['a chat', { display: 'flex', flexDirection: 'column-reverse' }, -1e6]

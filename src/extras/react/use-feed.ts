@@ -55,14 +55,17 @@ export function useFeed<T>(
   )
   const given = useNode(node)
   const outcome: NodeOutcome = misses < MISSES_TO_PAUSE ? given : loop
-  // A page that is left over from another date or key would be the wrong start for this feed.
-  const keyOfPage = useMemo(() => key, [options?.initialPage])
-  const firstOptions = useMemo(
-    () => (keyOfPage === key ? options : { ...options, initialPage: undefined }),
-    [key]
+  // A page that is left over from another date, key or user would be the wrong start for this feed.
+  const latest = useMemo(
+    () => ({ key, node: given.node, page: options?.initialPage }),
+    [options?.initialPage]
   )
+  const first = useMemo(() => latest, [key])
+  useEffect(() => void (first.node ??= given.node))
+  const isOwn = first.key === key && (first.node ?? given.node) === given.node
+  const settings = { ...options, initialPage: isOwn ? first.page : undefined }
   const source = useMemo(
-    () => createFeedSource(outcome, { key, component, criteria, options: firstOptions }),
+    () => createFeedSource(outcome, { key, component, criteria, options: settings }),
     [outcome.node, outcome.error, key]
   )
   return useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)

@@ -20,7 +20,7 @@ const NO_OUTCOME: NodeOutcome = {}
 const MAX_CHANGES = 3
 const LOOP = 'changes on every render; create it once, outside the component'
 
-/** Unwraps a promise. Keeps the last outcome while a new promise is pending, because an async function returns a new one for each render. */
+/** Unwraps a promise. An async function returns a new one for each render, so the last outcome stays meanwhile, unless its node is closed. */
 export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome {
   const [last, setLast] = useState(NO_OUTCOME)
   const streak = useRef({ outcome: NO_OUTCOME, changes: 0 })
@@ -57,7 +57,7 @@ export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome 
       isCurrent = false
     }
   }, [given, last])
-  return known ?? last
+  return known ?? (last.node?.state.status === 'closed' ? NO_OUTCOME : last)
 }
 
 /** Compares errors by their message, because an async function throws a new one on each call. */
