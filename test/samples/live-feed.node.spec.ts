@@ -509,6 +509,58 @@ describe('the live feed in React [slow]', () => {
     })
   }
 
+  /** Returns the source of a codec that puts a mark before each text. */
+  const marking = (mark: string, keyId?: string) =>
+    `{ keyId: ${JSON.stringify(keyId)}, decode: (message) => ({ data: '${mark}' + codec.decode(message).data }) }`
+  const hasPosts = (id: string, posts: string) =>
+    waitFor(`${id} lists ${posts}`, async () => {
+      const data = `page.results.${id}?.at(-1).messages.map(({ data }) => data).join(' ')`
+      return (await tab.evaluate(data)) === posts
+    })
+
+  it('decodes new posts with the latest codec, and the whole list for another keyId', async () => {
+    const service = await open(1)
+    await provideNode(service.address)
+    const use = (codec: string) => call('probe', { a: `node, ${CRITERIA}, { codec: ${codec} }` })
+    await use(marking('a-'))
+    await hasPosts('a', 'a-m0')
+    await use(marking('b-'))
+    await service.add(1, 2)
+    await hasPosts('a', 'a-m0 b-m1')
+    await use(marking('c-', 'other'))
+    await service.add(2, 3)
+    await hasPosts('a', 'c-m0 c-m1 c-m2')
+    await use(marking('d-'))
+    await hasPosts('a', 'a-m0 b-m1 d-m2')
+  })
+
+  it('keeps a changed codec away from the components that share a feed, or join it later', async () => {
+    const service = await open(1)
+    await provideNode(service.address)
+    await tab.evaluate(`{ const { codec } = page.scope; page.scope.marked = ${marking('x-')} }`)
+    const [plain, marked] = ['codec', 'marked'].map((one) => `node, ${CRITERIA}, { codec: ${one} }`)
+    await call('probe', { a: plain, b: plain, c: plain })
+    await hasPosts('c', 'm0')
+    await call('probe', { a: marked, b: plain, c: marked })
+    await service.add(1, 2)
+    for (const id of ['a', 'c']) await hasPosts(id, 'x-m0 x-m1')
+    await hasPosts('b', 'm0 m1')
+
+    const inPagesOfFive = (args = '') => args.replace('{ codec', '{ pageSize: 5, codec')
+    await call('probe', { first: inPagesOfFive(plain) })
+    await hasPosts('first', 'm0 m1')
+    await call('probe', { first: inPagesOfFive(marked) })
+    await service.add(2, 3)
+    await hasPosts('first', 'm0 m1 x-m2')
+    await call('probe', {
+      first: inPagesOfFive(marked),
+      d: inPagesOfFive(plain),
+      e: inPagesOfFive(marked)
+    })
+    await hasPosts('d', 'm0 m1 m2')
+    await hasPosts('e', 'x-m0 x-m1 x-m2')
+  })
+
   for (const [name, style, end] of [
     ['a feed', {}, 1e6],
     ['a chat', { display: 'flex', flexDirection: 'column-reverse' }, -1e6]

@@ -21,7 +21,8 @@ const LOOP = 'or options change on every render; store values such as `new Date(
  *
  * You can pass the criteria and options inline, because the hook compares them by value. It opens a
  * new feed whenever a value or the codec's `keyId` changes, so keep values such as `new Date()` in
- * state. If a value changes on every render, the hook fails until that stops.
+ * state. If a value changes on every render, the hook fails until that stops. New messages are
+ * decoded with the latest codec.
  *
  * Components share a feed if they pass the same light node and equal criteria and options. They
  * must also pass the very same `codec` and `strategy` objects when they open the feed. An unused
@@ -45,7 +46,7 @@ export function useFeed<T>(
   criteria: Omit<StoreCriteria, 'timeEnd'>,
   options: UseFeedOptions<T>
 ): UseFeedResult<T> {
-  const [component] = useState({})
+  const [component, setComponent] = useState({})
   const key = describe(criteria, options)
   const misses = useMisses(key)
   const isLoop = misses >= MISSES_TO_FAIL
@@ -66,9 +67,11 @@ export function useFeed<T>(
   const settings = { ...options, initialPage: isOwn ? first.page : undefined }
   const source = useMemo(
     () => createFeedSource(outcome, { key, component, criteria, options: settings }),
-    [outcome.node, outcome.error, key]
+    [outcome.node, outcome.error, key, component]
   )
-  return useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
+  const state = useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
+  useEffect(() => void (source.setCodec(options?.codec) || setComponent({}))) // A new identity opens another feed.
+  return state
 }
 
 /**
