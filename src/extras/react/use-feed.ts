@@ -48,19 +48,11 @@ export function useFeed<T>(
 ): UseFeedResult<T> {
   const [component, setComponent] = useState({})
   const key = describe(criteria, options)
-  const misses = useMisses(key)
-  const isLoop = misses >= MISSES_TO_FAIL
-  const loop = useMemo(
-    () => (isLoop ? { error: new InvalidArgumentError('criteria', LOOP) } : {}),
-    [isLoop]
-  )
   const given = useNode(node)
-  const outcome: NodeOutcome = misses < MISSES_TO_PAUSE ? given : loop
+  const outcome = useLoopCheck(key) ?? given
+  const page = options?.initialPage
   // A page that is left over from another date, key or user would be the wrong start for this feed.
-  const latest = useMemo(
-    () => ({ key, node: given.node, page: options?.initialPage }),
-    [options?.initialPage]
-  )
+  const latest = useMemo(() => ({ key, node: given.node, page }), [page])
   const first = useMemo(() => latest, [key])
   useEffect(() => void (first.node ??= given.node))
   const isOwn = first.key === key && (first.node ?? given.node) === given.node
@@ -70,24 +62,30 @@ export function useFeed<T>(
     [outcome.node, outcome.error, key, component]
   )
   const state = useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
-  useEffect(() => void (source.setCodec(options?.codec) || setComponent({}))) // A new identity opens another feed.
+  useEffect(() => {
+    if (!source.setCodec(options?.codec)) {
+      setComponent({}) // A new identity opens another feed.
+    }
+  })
   return state
 }
 
 /**
- * Renders again after each change of `key`, as soon as the clock has moved. Only a value such as `new Date()` differs in that render.
- * Returns how many times in a row it has.
+ * Renders again after each change of `key`, as soon as the clock has moved. A miss is a key that differs in that render, as with
+ * `new Date()`. After several in a row, returns an outcome to use instead of the light node.
  */
-function useMisses(key: string): number {
+function useLoopCheck(key: string): NodeOutcome | undefined {
   const [probe, setProbe] = useState({ key, misses: 0 })
   const misses = useMemo(() => (probe.key === key ? 0 : probe.misses + 1), [probe])
+  const isLoop = misses >= MISSES_TO_FAIL
+  const error = useMemo(() => new InvalidArgumentError('criteria', LOOP), [])
   useEffect(() => {
     const startMs = wallNow()
     const render = (): unknown => wallNow() !== startMs && setProbe({ key, misses })
     const isStable = probe.key === key && misses === 0
-    return isStable ? undefined : every(misses < MISSES_TO_FAIL ? PROBE_MS : RECOVERY_MS, render)
+    return isStable ? undefined : every(isLoop ? RECOVERY_MS : PROBE_MS, render)
   }, [key, probe])
-  return misses
+  return misses < MISSES_TO_PAUSE ? undefined : { error: isLoop ? error : undefined }
 }
 
 /** Returns the same text for arguments that are written again with the same values, or with another initial page. */
