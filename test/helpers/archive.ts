@@ -147,6 +147,16 @@ export class Archive {
     this.#sorted = []
   }
 
+  /** Removes the messages with a text, as an operator does. They can be added again. */
+  remove(text: string): void {
+    const isMeant = ({ message }: Stored) => new TextDecoder().decode(message.payload) === text
+    for (const row of this.rows.filter(isMeant)) {
+      this.rows.splice(this.rows.indexOf(row), 1)
+      this.#hashes.delete(row.hash)
+    }
+    this.#sorted = []
+  }
+
   answer(protocol: string, bytes: Uint8Array): Uint8Array {
     switch (protocol) {
       case STORE_QUERY_3_PROTOCOL:

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
-import { fromHex, type WakuMessage } from 'waku-light/message'
+import { fromHex, text, type WakuMessage } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
-import { StoreClient } from 'waku-light/store'
+import { createFeed, StoreClient } from 'waku-light/store'
 import { createServiceNode } from 'waku-light-service-node'
 import { collect } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -95,6 +95,37 @@ describe('go-waku: its old store, listed beside our service node', () => {
           const messages = await collect(store.query(criteria, { pageLimit }))
           expect(summarize(messages)).to.deep.equal(expected)
         }
+      })
+
+      it('gives each message once in follow', async () => {
+        const stop = new AbortController()
+        const seen: number[] = []
+        let ends = 0
+        const messages = store.follow(criteria, {
+          after: new Date(0),
+          intervalMs: 200,
+          signal: stop.signal,
+          onProgress({ type }) {
+            ends += Number(type === 'store:caught-up' && seen.length >= COUNT)
+            if (ends === 5) stop.abort('enough')
+          }
+        })
+        const read = async () => {
+          for await (const { payload } of messages) seen.push(payload[0]!)
+        }
+        expect(await read().catch((reason) => reason)).to.equal('enough')
+        expect(seen.sort((a, b) => a - b)).to.deep.equal(expected.map(([index]) => index))
+      })
+
+      it('lists each message once in a feed', async () => {
+        const feed = createFeed(store, criteria, { codec: text(), pageSize: COUNT })
+        const leave = feed.subscribe(() => {})
+        await waitFor('both nodes are read', () => {
+          const { status, isPartial } = feed.getState()
+          return status === 'ready' && !isPartial
+        }).finally(leave)
+        const shown = feed.getState().messages.map(({ data }) => data.charCodeAt(0))
+        expect(shown).to.deep.equal(expected.map(([index]) => index))
       })
 
       it('counts each message once', async () => {

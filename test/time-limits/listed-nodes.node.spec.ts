@@ -391,17 +391,15 @@ describe('several listed nodes, in a simulation', () => {
       return { shown, shownAfterMs, later }
     }
 
-    it('does not show an empty feed while the first node is busy with a download [slow]', async () => {
-      const { shown } = await openFeedBesideDownload(0)
-      expect([shown.messages.length, shown.hasOlder]).to.deep.equal([20, true])
-    })
-
-    it('shows a small feed within two seconds beside a download, and then finds its older posts [slow]', async () => {
-      const { shown, shownAfterMs, later } = await openFeedBesideDownload(5)
-      expect(shown.messages).to.have.length(5)
-      expect(shownAfterMs).to.be.below(2_000)
-      expect(later).to.include({ hasOlder: true, error: undefined })
-    })
+    for (const count of [0, 5]) {
+      it(`shows ${count} posts of the second node within two seconds beside a download, and then the first node's [slow]`, async () => {
+        const { shown, shownAfterMs, later } = await openFeedBesideDownload(count)
+        expect([shown.messages.length, shown.isPartial]).to.deep.equal([count, true])
+        expect(shownAfterMs).to.be.below(2_000)
+        expect(later).to.include({ hasOlder: true, isPartial: false, error: undefined })
+        expect(later.messages).to.have.length(20)
+      })
+    }
 
     for (const [laterMs, strategy] of [
       [5_000, undefined],
@@ -743,8 +741,9 @@ describe('several listed nodes, in a simulation', () => {
       expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(100))
       expect(feed.getState()).to.include({ hasOlder: false, hasNewer: false, error: undefined })
       await world.clock.pass(90_000)
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(90))
       await run(feed.loadOlder())
-      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(80))
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(70))
     })
   })
 
@@ -796,11 +795,12 @@ describe('several listed nodes, in a simulation', () => {
       expect(await loadAll()).to.have.length(count)
       expect(feed.getState().error).to.equal(undefined)
       await world.clock.pass(120_000)
-      expect(feed.getState().messages).to.have.length(count || 20)
+      const filled = count < 20 ? 20 : 40 // The page that came out short is completed.
+      expect(feed.getState().messages).to.have.length(filled)
       // Now `follow` moves to the first node, and must not download its history.
       FAULTS.down(world, 1, OUTAGE_MS)
       await world.clock.pass(20_000)
-      expect(feed.getState().messages).to.have.length(count || 20)
+      expect(feed.getState().messages).to.have.length(filled)
       expect(await loadAll()).to.deep.equal(OLDEST_FIRST)
       leave()
     })
@@ -821,7 +821,7 @@ describe('several listed nodes, in a simulation', () => {
       await world.clock.pass(180_000)
       leave()
       expect(feed.getState().messages).to.have.length(60)
-      const sizes = network.exchanges.slice(length).map(({ answerBytes }) => answerBytes)
+      const sizes = network.exchanges.slice(length).map((one) => (one.isPage ? one.answerBytes : 0))
       expect(Math.max(...sizes)).to.be.below(pageBytes / 4)
     })
   }

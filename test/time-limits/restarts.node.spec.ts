@@ -160,7 +160,7 @@ describe('restarts and sleep, in a simulation', () => {
       expect(Math.max(...sizes)).to.be.below(10_000)
     })
 
-    it("rarely downloads a feed's page again while a node stays away", async () => {
+    it("downloads a feed's page only once while a node stays away", async () => {
       const { world, say, connect, pass } = create(2)
       say('x'.repeat(10_000), { ageMs: 600_000 })
       say('newest', { ageMs: 300_000 })
@@ -170,7 +170,7 @@ describe('restarts and sleep, in a simulation', () => {
       await pass(600_000)
       leave()
       const downloads = world.network.exchanges.filter(({ answerBytes }) => answerBytes > 10_000)
-      expect(downloads.length).to.be.within(2, 5)
+      expect(downloads).to.have.length(1)
     })
 
     it('offers the older messages of a feed soon after its first node has hung for long', async () => {
@@ -222,7 +222,8 @@ describe('restarts and sleep, in a simulation', () => {
           await run(node.dial(setting.addresses[2]!))
         }
         FAULTS[isKnown ? 'hung' : 'silent'](world, 2, 30_000)
-        const texts = follow(new StoreClient(node), { intervalMs: 500 }, { contentTopics: TOPICS })
+        const options = { intervalMs: 500, strategy: sources(1) }
+        const texts = follow(new StoreClient(node), options, { contentTopics: TOPICS })
         await pass(45_000)
         say('news', { only: 0, topic: TOPICS[0] })
         await pass(1_500)
@@ -234,7 +235,8 @@ describe('restarts and sleep, in a simulation', () => {
     it('does not take a node that was never reached for one that has all shards', async () => {
       const { world, connect, pass, countRequests } = create(3, TWO_SHARDS)
       world.network.shards.set(1, [1])
-      follow(new StoreClient(await connect(TWO_SHARDS)), {}, { contentTopics: TOPICS })
+      const store = new StoreClient(await connect(TWO_SHARDS))
+      follow(store, { strategy: sources(1) }, { contentTopics: TOPICS })
       await pass(20_000)
       expect([0, 1, 2].map((node) => countRequests(node, 'store') > 0)).to.deep.equal([
         true,

@@ -24,8 +24,8 @@ import { World } from './world.ts'
 
 /** How long feeds and channels get to recover after the last trouble. */
 const RECOVERY_MS = 240_000
-/** A feed with a filter has subscribed this long after it has started, or after a sleep. */
-const SUBSCRIBED_MS = 45_000
+/** This long after the last trouble, a feed's newest posts equal a fresh reader's. */
+const HEALED_MS = 360_000
 /** Reads use a node again this long after its trouble has ended. */
 const FORGOTTEN_MS = 120_000
 /** A reader that takes longer than this is stuck. */
@@ -48,6 +48,8 @@ interface Result {
   readonly untilMs?: number
   /** True if a page names a missing node, and the reader is told all the same that it has everything. */
   readonly hidesDoubt?: boolean
+  /** Set if a feed differs from a fresh reader, or is still partial. */
+  readonly stale?: string
   /** The result of `count`, which has no texts. */
   readonly count?: number
   readonly error?: Error
@@ -59,8 +61,7 @@ export class UnequalSimulation {
   readonly #world: World
   readonly #startMs: number
   readonly #violations: string[] = []
-  /** When each of other people's new messages was published. One that came during a sleep has no entry. */
-  readonly #publishedAtMs = new Map<string, number>()
+  #healed: Promise<void> | undefined
   #published = 0
 
   constructor(scenario: UnequalScenario, random: Random) {
@@ -99,11 +100,9 @@ export class UnequalSimulation {
       const recovered = world.clock.sleep(calmMs + RECOVERY_MS)
       // New messages arrive during the troubles, and after them.
       for (const atMs of [10_000, 70_000, 95_000, calmMs + 30_000]) {
-        setTimeout(
-          () => this.#publishNews(0).map((one) => this.#publishedAtMs.set(one, atMs)),
-          atMs
-        )
+        setTimeout(() => this.#publishNews(0), atMs)
       }
+      this.#tamper(Math.max(calmMs, 60_000))
       const beganAtMs = performance.now()
       const network = namesNetwork ? { clusterId: CLUSTER_ID, shards } : undefined
       const node = await world.createNode({ network })
@@ -143,6 +142,22 @@ export class UnequalSimulation {
 
   #publishNews(ageMs: number): string[] {
     return Object.keys(this.#scenario.counts).map((topic) => this.#publish(topic, ageMs))
+  }
+
+  /** At the end of the troubles, an operator removes a post, and an old one reaches one of the first two nodes. */
+  #tamper(atMs: number): void {
+    const { network, clock } = this.#world
+    const topics = Object.keys(this.#scenario.counts)
+    const encode = (text: string) => new TextEncoder().encode(text)
+    setTimeout(() => topics.forEach((topic) => network.publish(topic, encode('abuse'))), 12_000)
+    setTimeout(() => {
+      network.apart.forEach(({ archive }) => archive.remove('abuse'))
+      for (const { message, pubsubTopic } of network.archive.rows.filter(isAbuse)) {
+        const node = this.#serversOf(message.contentTopic).slice(0, 2).at(-1)!
+        network.apart.get(node)!.archive.add({ ...message, payload: encode('late') }, pubsubTopic)
+      }
+    }, atMs)
+    this.#healed = clock.sleep(atMs + HEALED_MS)
   }
 
   #cut({ node, forMs, unawareMs }: CutOff): void {
@@ -306,7 +321,17 @@ export class UnequalSimulation {
     }
     await Promise.all([scroll(), recovered])
     await scroll()
-    return { texts: feed.getState().messages.map(({ data }) => data), isComplete: true }
+    const texts = feed.getState().messages.map(({ data }) => data)
+    await this.#healed
+    const fresh = { codec, size: 100, strategy: options.strategy, timeoutMs: 60_000 }
+    const page = await new StoreClient(node).page({ contentTopics }, fresh)
+    const { messages, isPartial } = feed.getState()
+    const [shown, wanted] = [messages.slice(-100), page.messages].map((list) =>
+      list.map(({ data }) => data).join()
+    )
+    // With one source, a fresh reader may ask another node.
+    const isStale = isPartial || (strategy !== 'one source' && shown !== wanted)
+    return { texts, isComplete: true, ...(isStale && { stale: `${shown} instead of ${wanted}` }) }
   }
 
   async #readChannel(
@@ -350,7 +375,6 @@ export class UnequalSimulation {
 
   /** Returns other people's messages that a complete result must have. */
   #findWanted(reader: Reader, contentTopic: string, met: readonly Trouble[]): WakuMessage[] {
-    const { nodes, troubles, cutOff } = this.#scenario
     const histories = this.#historiesOf(contentTopic)
     const isChannel = reader.kind === 'channel' || reader.kind === 'all'
     const second = this.#serversOf(contentTopic)[1]
@@ -362,27 +386,11 @@ export class UnequalSimulation {
       histories.slice(0, mayLackSecond ? 1 : 2).some((one) => one.includes(message))
     const isEverywhere = (message: WakuMessage): boolean =>
       histories.every((one) => one.includes(message))
-    // A filter stays with the only node that serves all of its topics.
-    const serversOfAll = this.#serversOf(contentTopic).filter((node) =>
-      reader.contentTopics.every((one) => this.#serversOf(one).includes(node))
-    )
-    const isHeard = reader.isLive && serversOfAll.some((node) => node !== cutOff?.node)
-    const isPushed = (message: WakuMessage): boolean => {
-      const atMs = this.#publishedAtMs.get(toText(message)) ?? -Infinity
-      const starts = [
-        reader.atMs,
-        ...troubles.map((one) => one.atMs).filter((ms) => ms < atMs + 10_000)
-      ]
-      return isHeard && troubles.every(isOwn) && atMs > Math.max(...starts) + SUBSCRIBED_MS
-    }
-    const asksAll = reader.strategy === 'two sources' && nodes.length === 2
-    const isWanted = (message: WakuMessage): boolean => {
-      // A node that was cut off has a hole. A feed's polls read one node, so it finds the hole only if it asks another, or hears from one.
-      if (cutOff && this.#isNew(message) && (isChannel || reader.kind === 'feed')) {
-        return isChannel || asksAll || isPushed(message)
-      }
-      return (isChannel || reader.strategy !== 'one source') && isMerged(message)
-    }
+    // A channel also finds what only a third node has got during a cut-off.
+    const isWanted = (message: WakuMessage): boolean =>
+      isChannel
+        ? isMerged(message) || (this.#scenario.cutOff !== undefined && this.#isNew(message))
+        : reader.strategy !== 'one source' && isMerged(message)
     return [...new Set(histories.flat())]
       .filter((message) => toText(message).startsWith('m'))
       .filter((message) => isEverywhere(message) || isWanted(message))
@@ -434,6 +442,9 @@ export class UnequalSimulation {
     } else if (isComplete && missing.length > 0) {
       yield `lacks ${missing.length} of ${wanted.length} messages`
     }
+    if (result.stale !== undefined) {
+      yield `shows ${result.stale}`
+    }
     if (hidesDoubt) {
       yield 'is complete without a node'
     }
@@ -451,6 +462,10 @@ export class UnequalSimulation {
       yield `has ${others.length - new Set(others).size} duplicates`
     }
   }
+}
+
+function isAbuse({ message }: { message: WakuMessage }): boolean {
+  return toText(message) === 'abuse'
 }
 
 function isStrict({ kind }: Reader): boolean {

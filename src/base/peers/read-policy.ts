@@ -1,4 +1,5 @@
 import type { PeerFailure } from '../../errors.ts'
+import type { StoredMessage } from '../message/message.ts'
 import type { ServicePeer } from './service-peers.ts'
 
 /** The option that holds a {@link ReadPolicy}. A symbol passes through a wrapper's `...options`, but is left out of a clone for a worker. */
@@ -25,10 +26,12 @@ export interface ReadPolicy {
    * - `first`: also throws at the end if the first one is down.
    */
   readonly needs?: 'any' | 'working' | 'first' | undefined
-  /** True if a page must not be empty only because the first node is busy with a download. */
-  readonly confirmsEmpty?: boolean
+  /** True if a page takes the messages of one node and hardly waits for the other, because its reader catches up on that by hash. */
+  readonly isHasty?: boolean
   /** Gets each node that the result of `page` lacks. */
   readonly onMissing?: (node: MissingNode) => void
+  /** Gets each message that a decoded page has delivered or skipped. */
+  readonly onPassed?: (message: StoredMessage) => void
   /** The node to ask first. Its answers do not change the ranking. */
   readonly firstPeerId?: string | undefined
   /** Chooses the nodes of a look-up with `exceptPeerIds`. It gets those of the shard, including the excepted ones. */

@@ -1,35 +1,30 @@
-import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { fromHex, toHex } from '../../base/lib/bytes.ts'
 import { partitionPoint } from '../../base/lib/partition-point.ts'
+import { later } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import { compareAnchors, readAnchor, toAnchor } from '../../base/message/anchor.ts'
 import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
 import { byHistoryOrder } from '../../base/message/history-order.ts'
-import { compareMessages, type SortKey } from '../../base/message/order.ts'
-import type { FollowStart } from '../follow/follow.ts'
+import type { SortKey } from '../../base/message/order.ts'
+import { type Entry, Ledger } from '../follow/ledger.ts'
+import { placeAtTime } from '../model/place.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
+import { MAX_TIME } from '../walk/request.ts'
 
 /** How far before the newest message a late one can belong: two senders' clocks are each 20 s off, and a poll is due in 10 s. */
 const LATE_MS = 50_000
 
-/** A message that `follow` has delivered. Junk has only its key. */
-export interface Arrival<T> {
-  readonly key: SortKey
-  readonly message: DecodedMessage<T> | undefined
-}
+/** Where a page of a feed lies. The newest page has none of these. */
+export type PagePlace = Readonly<Partial<Record<'before' | 'after' | 'around', string | undefined>>>
 
 /** A page of a feed. */
 export interface ListPage<T> extends DecodedPage<T> {
-  /** Set if the page may lack messages, because it was read without a listed node, or `sources` has dropped one. */
-  readonly unconfirmed?: Unconfirmed | undefined
-}
-
-/** How to ask for a page again, and whose answer is missing. */
-export interface Unconfirmed {
-  readonly before: string | undefined
-  /** Unknown for an initial page. */
-  readonly dropped?: readonly string[]
-  /** True if the first listed node is not among them. */
-  readonly isOnlyPartial?: boolean | undefined
+  readonly place: PagePlace
+  /** Its messages and its junk. Unknown for an initial page. */
+  readonly entries?: readonly Entry[]
+  /** The nodes that it was read without. Undefined stands for any. */
+  readonly lacks: readonly (string | undefined)[]
 }
 
 /** The messages of a feed from one place on, without a hole, and the place where `follow` continues. */
@@ -42,116 +37,43 @@ export class FeedList<T> {
   newer: string | undefined
   /** True once `follow` has reached the end of history. */
   hasCaughtUp = false
-  /** The newest page that may lack messages. */
-  unconfirmed: Unconfirmed | undefined
+  readonly ledger = new Ledger(-MAX_TIME, false)
   /** Why the first message that did not decode was skipped. */
   decodeError: Error | undefined
   /** Set if `follow` has to start again, because an older page can still get late messages. */
   needsRestart = false
-  /** No more messages can arrive before this anchor. */
-  #from = ''
-  /** The messages from there on, oldest first, with the junk that `follow` has delivered. */
-  #recent: SortKey[] = []
-  readonly #createdAtMs = monotonicNow()
-  readonly #askedAtMs: number
+  /** The anchor from which `follow` has last started. */
+  #from: string | undefined
+  readonly #createdAtMs = monotonicNowWithSleep()
 
-  /** @param askedAtMs - when the page was requested, by {@link monotonicNowWithSleep}. An initial page may be of any age */
-  constructor(page: ListPage<T>, askedAtMs = -Infinity) {
-    this.#askedAtMs = askedAtMs
+  constructor(page: ListPage<T>) {
     this.newer = page.newer || undefined
-    this.#addPage(page)
-    this.#addRecent(page)
+    this.addOlder(page)
   }
 
-  /** Adds the page before `start`, which was requested at this monotonic time. */
-  addOlder(page: ListPage<T>, askedAtMs: number): void {
-    if (this.#from === this.start && askedAtMs < this.#createdAtMs + LATE_MS) {
-      this.#addRecent(page)
-      this.settle(page.messages.length)
-      this.needsRestart = true
-    }
-    this.#addPage(page)
+  /** Adds the page before `start`. */
+  addOlder(page: ListPage<T>): void {
+    const [oldest] = this.messages
+    const older = page.messages.filter((one) => !oldest || byHistoryOrder(one, oldest) < 0)
+    this.messages = Object.freeze([...older, ...this.messages])
+    this.needsRestart ||= this.#from === this.start && this.#findFrom() === this.start
+    this.start = page.start
+    this.hasOlder = Boolean(page.older)
+    this.#record(page)
   }
 
   /** Adds the page after `newer`. */
   addNewer(page: ListPage<T>): void {
-    this.#insert(page.messages)
-    this.#recent = this.#recent.concat(page.messages.map(({ anchor }) => readAnchor(anchor)))
-    this.unconfirmed = joinDoubts(page.unconfirmed, this.unconfirmed)
+    this.add(page.messages)
     this.newer = page.newer
-    this.noteSkipped(page)
-    // Late messages may have reached the earlier pages since they were read.
-    const ageMs = monotonicNowWithSleep() - this.#askedAtMs
-    if (ageMs < Infinity) {
-      this.settle(undefined, LATE_MS + Math.ceil(ageMs))
-    }
+    this.#record(page)
   }
 
-  /** Sorts in what `follow` has delivered. */
-  add(arrivals: readonly Arrival<T>[]): void {
-    this.#recent = this.#recent.concat(arrivals.map(({ key }) => key)).sort(compareMessages)
-    this.#insert(arrivals.flatMap(({ message }) => message ?? []).sort(byHistoryOrder))
-  }
-
-  /**
-   * Takes the unconfirmed page once it is confirmed. Its messages fill the holes of the list, or an empty list. Older ones are left to
-   * `loadOlder`. If the list goes back further than the page, the page before it is the next to be confirmed.
-   */
-  confirm(page: DecodedPage<T>): void {
-    const [oldest] = this.messages
-    const edge = this.hasOlder
-      ? this.start
-      : oldest
-        ? toAnchor(readAnchor(oldest.anchor))
-        : page.start
-    const inside = page.messages.filter(({ anchor }) => compareAnchors(anchor, edge) >= 0)
-    const hasOlder =
-      inside.length < page.messages.length ||
-      (page.older !== undefined && compareAnchors(page.older, edge) <= 0)
-    this.#insert(inside)
-    this.noteSkipped(page)
-    this.unconfirmed = hasOlder || page.older === undefined ? undefined : { before: page.older }
-    if (hasOlder) {
-      this.start = edge
-      this.hasOlder = true
-      // Otherwise `follow` would download all the older messages when it moves to the first node.
-      if (compareAnchors(this.#from, edge) < 0) {
-        this.#from = edge
-        this.needsRestart = true
-      }
-    }
-  }
-
-  noteSkipped({ error }: Skipped): void {
-    this.decodeError ??= error && Object.assign(new Error(error.message), { code: error.code })
-  }
-
-  /**
-   * Moves the place where `follow` continues, to the last message that no late one can precede.
-   *
-   * @param count - how many of the recent messages are known to have no hole between them
-   * @param lateMs - how far before the newest message one may be missing
-   */
-  settle(count = this.#recent.length, lateMs = LATE_MS): void {
-    const recent = this.#recent
-    const bound = (recent.at(-1)?.timestamp ?? 0n) - fromMilliseconds(lateMs)
-    const index = partitionPoint(0, count, (at) => (recent[at]?.timestamp ?? 0n) < bound) - 1
-    if (recent[index] !== undefined) {
-      this.#from = toAnchor(recent[index])
-      this.#recent = recent.slice(index)
-    }
-  }
-
-  /** Returns the option `after` for a new call of `follow`. */
-  beginFollowing(): FollowStart {
-    this.needsRestart = false
-    return { start: this.#from, messages: this.#recent, compares: true }
-  }
-
-  /** Leaves out the messages that the list has. `follow` and a confirmed page can bring the same ones. */
-  #insert(sorted: readonly DecodedMessage<T>[]): void {
-    const { messages } = this
-    const [first] = sorted
+  /** Sorts in the messages that belong to the list, and that it lacks. `follow` and a page can bring the same ones. */
+  add(found: readonly DecodedMessage<T>[]): void {
+    const { messages, start } = this
+    const sorted = found.filter(({ anchor }) => compareAnchors(anchor, start) >= 0)
+    const [first] = sorted.sort(byHistoryOrder)
     if (first !== undefined) {
       const isBefore = (at: number): boolean => byHistoryOrder(messages[at] ?? first, first) < 0
       const all = [...messages]
@@ -163,30 +85,79 @@ export class FeedList<T> {
     }
   }
 
-  #addPage(page: ListPage<T>): void {
-    const [oldest] = this.messages
-    const older = page.messages.filter((one) => !oldest || byHistoryOrder(one, oldest) < 0)
-    this.messages = Object.freeze([...older, ...this.messages])
-    this.unconfirmed = joinDoubts(this.unconfirmed, page.unconfirmed)
-    this.start = page.start
-    this.hasOlder = Boolean(page.older)
-    this.noteSkipped(page)
+  /** Removes the messages with these hashes. */
+  drop(keys: ReadonlySet<string>): void {
+    const kept = this.messages.filter(
+      ({ anchor }) => !keys.has(toHex(readAnchor(anchor).messageHash))
+    )
+    this.messages = kept.length < this.messages.length ? Object.freeze(kept) : this.messages
   }
 
-  #addRecent({ start, messages }: DecodedPage<T>): void {
-    this.#from = start
-    this.#recent = messages.map(({ anchor }) => readAnchor(anchor)).concat(this.#recent)
+  /** Makes the list start at an anchor, and leaves all that is older to `loadOlder`. */
+  startAt(start: string): void {
+    const [{ ledger }, time] = [this, timeOf(start)]
+    const older = [...ledger.held].flatMap(([key, { timestamp }]) => (timestamp < time ? key : []))
+    older.forEach((key) => ledger.held.delete(key))
+    ledger.doubts = ledger.doubts.filter(({ to }) => to > time + 1n)
+    this.drop(new Set(older))
+    this.start = start
+    this.hasOlder = true
+  }
+
+  noteSkipped({ error }: Skipped): void {
+    this.decodeError ??= error && Object.assign(new Error(error.message), { code: error.code })
+  }
+
+  /** Returns the option `after` for a new call of `follow`. */
+  beginFollowing(): { start: string; messages: readonly SortKey[] } {
+    this.needsRestart = false
+    this.#from = this.#findFrom()
+    const from = timeOf(this.#from)
+    const messages = [...this.ledger.held].flatMap(([key, { timestamp }]) =>
+      timestamp >= from ? { timestamp, messageHash: fromHex(key) } : []
+    )
+    return { start: this.#from, messages }
+  }
+
+  /** Returns the place of the last message that no late one can precede, or else the start. */
+  #findFrom(): string {
+    // Until the list is live, late messages can reach any page that was read in the meantime.
+    const ageMs = this.hasCaughtUp ? 0 : Math.floor(monotonicNowWithSleep() - this.#createdAtMs)
+    const bound = this.ledger.findNewest(1) - fromMilliseconds(LATE_MS + ageMs)
+    const times = Array.from(this.ledger.held.values(), ({ timestamp }) => timestamp)
+    // A missing node may have a long history before the list, which `follow` must not download.
+    const least = this.ledger.doubts.length > 0 ? this.ledger.oldest : undefined
+    const time = times.filter((one) => one < bound).reduce(later, least ?? -MAX_TIME)
+    return time > timeOf(this.start) ? toAnchor(placeAtTime(time)) : this.start
+  }
+
+  /** Notes in the ledger what a page has, and which nodes it lacks. */
+  #record(page: ListPage<T>): void {
+    const { ledger } = this
+    const { place, entries = page.messages.map(toEntry), lacks } = page
+    for (const entry of entries) {
+      ledger.add(entry, entry.timestamp ?? 0n, entry.timestamp ? -Infinity : Infinity)
+    }
+    const end = place.before ?? page.newer
+    const range = { from: timeOf(place.after ?? page.start), to: end ? timeOf(end) + 1n : MAX_TIME }
+    // A page that was read ahead doesn't tell which nodes have refused it.
+    const refusing = ledger.doubts.flatMap((one) =>
+      one.page && !one.isMissing ? [one.peerId] : []
+    )
+    for (const peerId of new Set([...lacks, ...refusing])) {
+      const isMissing = page.missingPeerIds?.some((id) => id === (peerId ?? id)) === true
+      ledger.doubts = [...ledger.doubts, { ...range, peerId, isMissing, page: place }]
+      ledger.isPartial ||= isMissing
+      ledger.onDoubt?.()
+    }
+    this.noteSkipped(page)
   }
 }
 
-/** Pages are confirmed from the newest one on, so that one stands for the older ones too. */
-function joinDoubts(newer?: Unconfirmed, older?: Unconfirmed): Unconfirmed | undefined {
-  if (newer === undefined || older === undefined) {
-    return newer ?? older
-  }
-  return {
-    before: newer.before,
-    dropped: [...new Set([...(newer.dropped ?? []), ...(older.dropped ?? [])])],
-    isOnlyPartial: newer.isOnlyPartial && older.isOnlyPartial
-  }
+export function timeOf(anchor: string): bigint {
+  return readAnchor(anchor).timestamp ?? 0n
+}
+
+function toEntry({ anchor, pubsubTopic, meta }: DecodedMessage): Entry {
+  return { ...readAnchor(anchor), pubsubTopic, meta: meta === undefined ? meta : fromHex(meta) }
 }

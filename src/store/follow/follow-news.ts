@@ -34,12 +34,6 @@ export interface FollowFilter {
   ): Promise<{
     readonly state: {
       readonly missingTopics: readonly string[]
-      /**
-       * The peer ids of the service nodes that deliver this subscription.
-       * {@link StoreClient.follow} asks these nodes for any messages that are missing from the
-       * store node it is reading from.
-       */
-      readonly peerIds?: readonly string[] | undefined
     }
     /** Calls the listener when `state` changes. */
     onStateChange(listener: () => void): unknown
@@ -67,13 +61,9 @@ interface Pushed {
 export class FollowNews {
   /** True while nodes push all topics. */
   isLive = false
-  /** The nodes that push. */
-  peerIds: readonly string[] = []
   readonly #window: FollowWindow
   /** By hash. */
   readonly #pushed = new Map<string, Pushed>()
-  /** The timestamps of the messages that were given up, by hash. */
-  readonly #missed = new Map<string, bigint>()
   #bytes = 0
   /** When a query may next start far back. */
   #farAtMs = -Infinity
@@ -85,34 +75,21 @@ export class FollowNews {
   /** Forgets the messages that were found or given up, and says whether any are left. */
   hasAny(): boolean {
     for (const [key, { timestamp, tries }] of this.#pushed) {
-      if (!this.#window.lacks(key, timestamp)) {
+      if (!this.#window.lacks(key, timestamp) || tries >= MAX_TRIES) {
         this.#forget(key)
-      } else if (tries >= MAX_TRIES) {
-        this.#forget(key)
-        if (this.#missed.size < MAX_PUSHED) {
-          this.#missed.set(key, timestamp)
-        }
       }
     }
     return this.#pushed.size > 0
   }
 
+  /** True if a query has looked for a message in vain. */
+  get isLacking(): boolean {
+    return this.hasAny() && [...this.#pushed.values()].some(({ tries }) => tries > 0)
+  }
+
   /** True if there are messages, and we have published all of them. */
   get areAllOwn(): boolean {
     return this.#pushed.size > 0 && [...this.#pushed.values()].every(({ isOwn }) => isOwn)
-  }
-
-  /** Returns the hashes of the messages that were given up, and are still missing. */
-  findMissed(): string[] {
-    this.hasAny()
-    this.forgetMissed(
-      [...this.#missed].flatMap(([key, time]) => (this.#window.lacks(key, time) ? [] : key))
-    )
-    return [...this.#missed.keys()]
-  }
-
-  forgetMissed(keys: readonly string[]): void {
-    keys.forEach((key) => this.#missed.delete(key))
   }
 
   /** True if the content of this message was pushed, and is kept. */
@@ -166,7 +143,6 @@ export class FollowNews {
         const subscription = await filter.subscribe(topics, onMessage, { signal })
         const update = (): void => {
           this.isLive = subscription.state.missingTopics.length === 0
-          this.peerIds = subscription.state.peerIds ?? []
           listener.onChange()
         }
         subscription.onStateChange(update)

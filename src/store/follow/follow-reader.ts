@@ -33,7 +33,7 @@ export interface Reading extends Span {
   /** Called as more and more of the range has been read. */
   readonly onReached?: ((time: bigint | undefined) => void) | undefined
   /** Delivers other messages between two pages, since going over known ones can take seconds. */
-  readonly between?: (() => Delivery<unknown>) | undefined
+  readonly between?: (() => Delivery<unknown> | []) | undefined
 }
 
 export type Delivery<Result = void> = AsyncGenerator<StoredMessage, Result>
@@ -119,13 +119,13 @@ export class FollowReader {
     let isCompared = false
     for await (const { messages, completeness } of requests.download({ from: split }, false)) {
       const reached = messages.at(-1)?.timestamp ?? split
-      yield* this.#take(missing.add(messages))
+      yield* this.take(missing.add(messages))
       if (completeness === 'more' && monotonicNow() > dueAtMs) {
         if (!isCompared) {
           yield* this.#conclude(yield* this.#compare(known, true), known, true)
           isCompared = true
         }
-        yield* this.#take(missing.held.filter(({ timestamp = 0n }) => timestamp <= reached))
+        yield* this.take(missing.held.filter(({ timestamp = 0n }) => timestamp <= reached))
       }
     }
   }
@@ -224,7 +224,7 @@ export class FollowReader {
     const { requests, window, news } = this.#init
     const missing = new MissingMessages(window, this.#findMissing(list), requests.areListsSorted)
     const pushed = missing.awaited.flatMap((hash) => news.find(hash) ?? [])
-    yield* this.#take(missing.add(pushed.filter((message) => this.#fits(message))))
+    yield* this.take(missing.add(pushed.filter((message) => this.#fits(message))))
     for (const way of ways) {
       if (missing.awaited.length > 0) {
         yield* way(missing)
@@ -240,7 +240,7 @@ export class FollowReader {
   async *#lookUp(missing: MissingMessages, { peerId }: MessagePage): Delivery {
     for await (const message of this.#init.requests.lookUp(missing.awaited, peerId)) {
       if (this.#fits(message)) {
-        yield* this.#take(missing.add([message]))
+        yield* this.take(missing.add([message]))
       }
     }
   }
@@ -248,7 +248,7 @@ export class FollowReader {
   /** Only the node's list says that a message which was pushed or looked up is one that we have asked for. */
   #fits(message: StoredMessage): boolean {
     const { requests, window } = this.#init
-    return (message.timestamp ?? 0n) >= window.start && requests.hasTopicsOf(message)
+    return (message.timestamp ?? 0n) >= window.floor && requests.hasTopicsOf(message)
   }
 
   async *#downloadAll(reading: Reading, hasBegun: boolean): Delivery {
@@ -260,13 +260,14 @@ export class FollowReader {
   async *#takePage(page: MessagePage, { between }: Reading): Delivery {
     const { window } = this.#init
     const { newest } = window
-    yield* this.#take(page.messages)
+    yield* this.take(page.messages)
     if (page.completeness === 'more' && window.newest === newest && between) {
       yield* between()
     }
   }
 
-  *#take(messages: readonly StoredMessage[]): Generator<StoredMessage> {
+  /** Delivers the messages that are new to the reader. */
+  *take(messages: readonly StoredMessage[]): Generator<StoredMessage> {
     const { window, isWanted, signal } = this.#init
     for (const message of messages) {
       signal.throwIfAborted()

@@ -14,6 +14,8 @@ import type { Settled } from './follow-window.ts'
 
 /** The default pause between two regular queries while a node pushes all topics. */
 const LIVE_INTERVAL_MS = 10_000
+/** The same in a quiet room, where it pays for the comparisons. */
+const QUIET_INTERVAL_MS = 15_000
 /** The filter starts a query at most this often, so that the messages of a busy topic share their requests. */
 const MIN_GAP_MS = 500
 /** While our own pushes keep coming, the gap doubles up to the polling interval. It is short again after this much time to spare. */
@@ -57,6 +59,11 @@ export class FollowSchedule implements NewsListener {
     this.#ended = ended
   }
 
+  /** True if the store has lately had too many requests. */
+  get isBusy(): boolean {
+    return monotonicNow() < this.#busyUntilMs
+  }
+
   onPush(): void {
     this.#pause?.abort(null)
   }
@@ -87,10 +94,10 @@ export class FollowSchedule implements NewsListener {
    *
    * @param restMs - counts if that query has read the whole window
    */
-  async afterSuccess(restMs: number): Promise<QueryKind> {
+  async afterSuccess(restMs: number, isQuiet: boolean): Promise<QueryKind> {
     const due = this.#dueAtMs
-    const { intervalMs = this.#news.isLive ? LIVE_INTERVAL_MS : STORE_DEFAULTS.intervalMs } =
-      this.#init
+    const liveMs = isQuiet ? QUIET_INTERVAL_MS : LIVE_INTERVAL_MS
+    const { intervalMs = this.#news.isLive ? liveMs : STORE_DEFAULTS.intervalMs } = this.#init
     due.whole ??= monotonicNowWithSleep() + restMs
     due.recent ??= monotonicNow() + intervalMs
     const isEarly = await this.#wait(due.recent, () => this.#news.hasAny())
@@ -126,10 +133,9 @@ export class FollowSchedule implements NewsListener {
   }
 
   #keepGap(): void {
-    const isBusy = monotonicNow() < this.#busyUntilMs
     const keepsPushing = this.#news.areAllOwn && monotonicNow() < this.#dueAtMs.news + QUIET_MS
     this.#gapMs = keepsPushing ? Math.min(2 * this.#gapMs, STORE_DEFAULTS.intervalMs) : MIN_GAP_MS
-    this.#dueAtMs.news = monotonicNow() + (isBusy ? STORE_DEFAULTS.intervalMs : this.#gapMs)
+    this.#dueAtMs.news = monotonicNow() + (this.isBusy ? STORE_DEFAULTS.intervalMs : this.#gapMs)
   }
 
   /** Returns true if news or a change has ended the pause early. */

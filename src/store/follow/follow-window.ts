@@ -3,23 +3,11 @@ import { toHex } from '../../base/lib/bytes.ts'
 import { earlier, later } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import type { SortKey } from '../../base/message/order.ts'
-
-/** How many messages are remembered while a source is away. */
-const MAX_PASSED = 10_000
-/** The least time between two rewinds. It doubles while they get no further, as with a node that is too slow for old messages. */
-const REWIND_GAP_MS = 60_000
+import type { Entry, Ledger } from './ledger.ts'
 
 interface Known {
   readonly timestamp: bigint
   readonly seenAtMs: number
-}
-
-/** The time that the window has passed without the answers of some nodes. */
-interface Passed {
-  readonly from: bigint
-  readonly peerIds: Set<string>
-  readonly known: Map<string, Known>
 }
 
 /** The part of a window that lies more than an overlap before all messages that may still have late neighbours. It exists only if our clock is behind. */
@@ -30,21 +18,20 @@ export interface Settled {
 
 /** The time range in which `follow` still looks for late messages, and the messages that it knows from there. */
 export class FollowWindow {
-  /** The messages before it are forgotten, unless the window may have to be rewound. */
   start: bigint
   /** Time of the newest known message. */
   newest: bigint | undefined
+  readonly #ledger: Ledger
   readonly #now: () => number
   readonly #overlapMs: number
   /** By message hash. */
   readonly #known = new Map<string, Known>()
   /** Added to the monotonic clock, it gives a time that has come by the timestamps that we have seen. */
   #offset: bigint | undefined
-  #passed: Passed | undefined
-  #rewound = { from: -1n, atMs: -Infinity, gapMs: 0 }
 
-  constructor(start: bigint, overlapMs: number, now: () => number) {
+  constructor(start: bigint, overlapMs: number, now: () => number, ledger: Ledger) {
     this.start = start
+    this.#ledger = ledger
     this.#now = now
     this.#overlapMs = overlapMs
   }
@@ -56,8 +43,24 @@ export class FollowWindow {
     return earlier(ours, theirs) - fromMilliseconds(this.#overlapMs)
   }
 
+  /** Where a node has to be read next time, if it is read now. Until a message is known, nothing shows whether our clock is ahead. */
+  get next(): bigint {
+    return this.newest === undefined ? this.start : later(this.start, this.horizon)
+  }
+
+  /** The reader knows which messages it has from this time on. */
+  get floor(): bigint {
+    return earlier(this.start, this.#ledger.floor)
+  }
+
   has(key: string): boolean {
-    return this.#known.has(key)
+    return this.#known.has(key) || this.#ledger.held.has(key)
+  }
+
+  /** Forgets a message that is gone, so that it is delivered if it comes back. */
+  forget(key: string): void {
+    this.#known.delete(key)
+    this.#ledger.held.delete(key)
   }
 
   /** True if a message would be delivered. */
@@ -84,68 +87,48 @@ export class FollowWindow {
     )
   }
 
-  /** Records a message. Returns false if it was known. */
-  add({ messageHash, timestamp }: SortKey): boolean {
+  /** Records a message. Returns false if it was known, or may have been. */
+  add(message: Entry): boolean {
+    const { messageHash, timestamp } = message
     const key = toHex(messageHash)
-    if (this.has(key)) {
+    if (this.#known.has(key) || (timestamp && timestamp < this.floor)) {
       return false
     }
-    this.#known.set(key, {
-      // Nodes find messages without a timestamp by the time of their arrival.
+    // Nodes find messages without a timestamp by the time of their arrival, which we can only guess. So they never count as gone.
+    const known = {
       timestamp: timestamp || fromMilliseconds(this.#now()),
       seenAtMs: monotonicNow()
-    })
+    }
+    if (known.timestamp >= this.start) {
+      this.#known.set(key, known)
+    }
     if (timestamp) {
       this.newest = later(timestamp, this.newest ?? timestamp)
       const offset = timestamp - monotonicTime()
       this.#offset = later(offset, this.#offset ?? offset)
     }
-    return true
+    return this.#ledger.add(message, known.timestamp, timestamp ? known.seenAtMs : Infinity)
   }
 
   /**
    * Moves the start after the window has been read up to a time. It stays one overlap before that time, however quiet the topic is.
    *
    * @param horizon - as it was before the first request of that reading
-   * @param dropped - the nodes that `sources` has gone on without
    */
-  advance(reached: bigint | undefined, horizon: bigint, dropped: readonly string[] = []): void {
-    const start = earlier((reached ?? 0n) - fromMilliseconds(this.#overlapMs), horizon)
-    if (start <= this.start) {
-      return
-    }
-    for (const peerId of dropped) {
-      this.#passed ??= { from: this.start, peerIds: new Set(), known: new Map() }
-      this.#passed.peerIds.add(peerId)
-    }
-    this.start = start
-    for (const [key, known] of this.#known) {
-      if (known.timestamp < start) {
-        this.#known.delete(key)
-        this.#passed?.known.set(key, known)
-      }
-    }
-    if (this.#passed !== undefined && this.#passed.known.size > MAX_PASSED) {
-      this.#passed = undefined
-    }
+  advance(reached: bigint | undefined, horizon: bigint): void {
+    this.moveTo(earlier((reached ?? 0n) - fromMilliseconds(this.#overlapMs), horizon))
   }
 
-  /** Moves the start back to where a node was dropped, and returns true, if that node is no longer among the dropped ones. */
-  rewind(dropped: readonly string[]): boolean {
-    const passed = this.#passed
-    if (
-      passed === undefined ||
-      [...passed.peerIds].every((peerId) => dropped.includes(peerId)) ||
-      monotonicNow() < this.#rewound.atMs + this.#rewound.gapMs
-    ) {
-      return false
+  /** Moves the start, but never back. */
+  moveTo(start: bigint): void {
+    if (start > this.start) {
+      this.start = start
+      for (const [key, { timestamp }] of this.#known) {
+        if (timestamp < start) {
+          this.#known.delete(key)
+        }
+      }
     }
-    this.start = passed.from
-    passed.known.forEach((known, key) => this.#known.set(key, known))
-    this.#passed = undefined
-    const gapMs = passed.from === this.#rewound.from ? 2 * this.#rewound.gapMs : REWIND_GAP_MS
-    this.#rewound = { from: passed.from, atMs: monotonicNow(), gapMs }
-    return true
   }
 
   /** Finds the part that had settled when a query began. This needs no wall clock. */

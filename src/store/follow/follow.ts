@@ -1,15 +1,12 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
-import { monotonicNow } from '../../base/lib/async/clock.ts'
-import { assertTimeoutMs, type Caller, Deadline } from '../../base/lib/async/deadline.ts'
+import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { assertTimeoutMs, type Caller, Deadline, delay } from '../../base/lib/async/deadline.ts'
 import { isPromise } from '../../base/lib/async/when-ready.ts'
-import { toHex } from '../../base/lib/bytes.ts'
 import { assertMethod } from '../../base/lib/checks.ts'
 import { report } from '../../base/lib/listeners.ts'
-import { later } from '../../base/lib/ranges.ts'
-import { fromMilliseconds } from '../../base/lib/time.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import { compareMessages, type SortKey } from '../../base/message/order.ts'
+import { onConnect } from '../../base/peers/client-peers.ts'
 import { type OwnPush, onOwnPush } from '../../base/peers/own-pushes.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
@@ -17,28 +14,25 @@ import type { ProgressEvent } from '../../options.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { StoreProgress } from '../model/page.ts'
-import { type PageTarget, toPlace } from '../model/place.ts'
 import type { Completeness } from '../model/protocol-version.ts'
-import { toMessageTime } from '../session/expiry.ts'
-import { FollowChoice } from './follow-choice.ts'
+import { Comparison, MIN_GAP_MS } from './comparison.ts'
 import { type FollowFilter, FollowNews } from './follow-news.ts'
-import { type Delivery, FollowReader, type ReaderInit } from './follow-reader.ts'
+import { FollowNodes } from './follow-nodes.ts'
+import { type Delivery, FollowReader } from './follow-reader.ts'
 import { FollowRequests, type FollowStore } from './follow-requests.ts'
-import { FollowSchedule, type QueryKind, type ScheduleInit, toRestMs } from './follow-schedule.ts'
+import { FollowSchedule, type QueryKind, type ScheduleInit } from './follow-schedule.ts'
 import { FollowWindow } from './follow-window.ts'
-
-/** If reading the whole window takes this long, the link or the app can hardly keep up with the topic. */
-const SLOW_MS = 20_000
-/** Catching up in steps goes on while each step is this much shorter than the one before. */
-const MIN_GAIN_MS = 1_000
+import { Polls } from './polls.ts'
+import { type FollowStart, StartingPoint } from './starting-point.ts'
 
 /** Progress events of {@link StoreClient.follow}. Later versions may add new kinds. */
 export type FollowProgress =
   | StoreProgress
   /**
    * All messages that the store node returned have been delivered, and the next query runs after
-   * the polling interval. If `completeness` is `unverifiable`, the node may have more. If you
-   * passed the `filter` option, `isLive` tells you whether new messages arrive immediately.
+   * the polling interval. If `completeness` is `unverifiable`, the node may have more, or one of
+   * the first two listed nodes has yet to be read. If you passed the `filter` option, `isLive`
+   * tells you whether new messages arrive immediately.
    */
   | ProgressEvent<
       'store:caught-up',
@@ -51,25 +45,6 @@ export type FollowProgress =
   /** A query failed and will be retried. */
   | ProgressEvent<'store:follow-failed', { readonly error: Error; readonly retryInMs: number }>
 
-/**
- * The starting point for {@link StoreClient.follow}: a page returned by {@link StoreClient.page}, a
- * cursor, a message or a time.
- */
-export type FollowStart =
-  | PageTarget
-  | {
-      readonly start: string
-      readonly beginning?: string | undefined
-      readonly end?: string | undefined
-      readonly messages: readonly PageTarget[]
-      /**
-       * Has the first reading compare hashes instead of downloading these messages again. That takes one more request.
-       *
-       * @internal
-       */
-      readonly compares?: boolean | undefined
-    }
-
 export interface FollowInit extends ScheduleInit {
   readonly store: FollowStore
   readonly servicePeers: ServicePeers
@@ -77,6 +52,8 @@ export interface FollowInit extends ScheduleInit {
   readonly after?: FollowStart | null | undefined
   readonly filter?: FollowFilter | undefined
   readonly peerId?: string | undefined
+  /** The argument of `sources`. */
+  readonly count?: number | undefined
   readonly pageLimit?: number | undefined
   readonly overlapMs?: number | undefined
   readonly now: () => number
@@ -85,12 +62,6 @@ export interface FollowInit extends ScheduleInit {
   /** See {@link ServicePeers.closing}. */
   readonly closing: AbortSignal | undefined
   readonly onProgress?: ((event: FollowProgress) => void) | undefined
-}
-
-interface Start extends Pick<ReaderInit, 'isWanted' | 'last'> {
-  readonly timeStart: bigint
-  /** The messages that the window has from the start. */
-  readonly seen?: readonly SortKey[]
 }
 
 /**
@@ -111,9 +82,9 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
     throw new InvalidArgumentError('overlapMs', 'must be finite')
   }
   assertCanFollow(criteria, filter)
-  const start = findStart(init)
+  const start = new StartingPoint(init.after, criteria, init.now)
   init.store.download(criteria, {}) // validates the other arguments
-  return poll(init, new FollowWindow(start.timeStart, overlapMs, init.now), start)
+  return run(init, start)
 }
 
 /**
@@ -144,44 +115,27 @@ export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undef
   }
 }
 
-function findStart({ after, criteria, now }: FollowInit): Start {
-  if (after === undefined || after === null) {
-    const timeStart = criteria.timeStart ?? fromMilliseconds(now())
-    return { timeStart, isWanted: () => true, last: undefined }
-  }
-  const page = after as Exclude<FollowStart, PageTarget>
-  const isPage: boolean = Array.isArray(page.messages)
-  const place = toPlace(isPage ? (page.beginning ?? page.start) : (after as PageTarget), 1, 'after')
-  const places = isPage ? page.messages.map((one) => toPlace(one, 0, 'after')) : []
-  const known = new Set(places.map(({ messageHash }) => toHex(messageHash)))
-  const end = isPage && page.end !== undefined ? toPlace(page.end, 1, 'after') : place
-  return {
-    timeStart: later(place.timestamp, criteria.timeStart ?? 0n),
-    isWanted: (one) => compareMessages(one, place) >= 0 && !known.has(toHex(one.messageHash)),
-    seen: page.compares ? places : [],
-    last: toMessageTime([end, ...places].sort(compareMessages).at(-1) ?? end, criteria)
-  }
-}
-
 /**
- * Asks whenever the schedule says so.
+ * Polls whenever the schedule says so, and compares in between.
  *
  * @throws the reason of a caller, and errors that a retry cannot fix
  */
-async function* poll(init: FollowInit, window: FollowWindow, start: Start): Delivery {
-  const { criteria, filter, onProgress, intervalMs = STORE_DEFAULTS.intervalMs } = init
+async function* run(init: FollowInit, start: StartingPoint): Delivery {
+  const { criteria, filter, onProgress, servicePeers, now } = init
+  const { intervalMs = STORE_DEFAULTS.intervalMs, overlapMs = STORE_DEFAULTS.overlapMs } = init
   const { contentTopics = [], pubsubTopic } = criteria
   const backoff = {
     minBackoffMs: intervalMs,
     maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs)
   }
+  const { ledger, feed } = start
   const call = new Deadline(init.callers)
   // It only ends the pauses and the subscription. After `close()`, the next query throws.
   const ended = new Deadline([call, init.closing])
+  const window = new FollowWindow(start.time, overlapMs, now, ledger)
   const news = new FollowNews(window)
   const schedule = new FollowSchedule(init, news, ended)
   let failures = 0
-  let wasSlow = false
 
   const watch = (event: StoreProgress): void => {
     if (event.type === 'store:pause') {
@@ -194,52 +148,52 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
     if (isFinal(error)) {
       throw error
     }
+    ledger.hurry(MIN_GAP_MS)
     const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures) }
     report(onProgress, { type: 'store:follow-failed', detail })
     const isEarly = await schedule.afterFailure(detail.retryInMs)
     failures += Number(!isEarly)
   }
   const { signal } = call
-  const requests = new FollowRequests({ ...init, options: { signal, onProgress: watch }, recover })
-  for (const message of start.seen ?? []) {
+  const options = { signal, onProgress: watch }
+  const requests = new FollowRequests({ ...init, ledger, options, recover })
+  for (const message of start.seen) {
     window.add(message)
     requests.canList = true // If the first answer shows otherwise, their time is downloaded.
+    requests.answeredAtMs = monotonicNowWithSleep() // After a break, the newest one would be downloaded again.
   }
-  const reader = new FollowReader({ ...start, requests, window, news, intervalMs, signal })
-  const choice = new FollowChoice(requests, news, window)
+  const { isWanted, last } = start
+  const reader = new FollowReader({ isWanted, last, requests, window, news, intervalMs, signal })
+  const nodes = new FollowNodes({ ...init, ledger, protocols: init.store.protocols })
+  const polls = new Polls({ reader, requests, window, news, schedule, nodes })
 
-  const readNews = (): Delivery<Completeness> => reader.read({ from: news.beginQuery() })
-  async function* between(): Delivery {
-    if (schedule.takeNews()) {
-      yield* readNews()
+  /** What the last poll has found, and whether a node was lacking when that was reported. */
+  let caughtUp: { readonly completeness: Completeness; readonly isLacking: boolean } | undefined
+  const reportCaughtUp = (found: Completeness): void => {
+    caughtUp = { completeness: found, isLacking: nodes.isLacking }
+    const completeness = caughtUp.isLacking ? 'unverifiable' : found
+    const detail = { newest: window.newest, completeness, ...(filter && { isLive: news.isLive }) }
+    report(onProgress, { type: 'store:caught-up', detail })
+  }
+  const comparison = new Comparison({
+    holder: feed ?? start.toHolder(window),
+    nodes,
+    requests,
+    window,
+    schedule,
+    onChange() {
+      if (feed) {
+        feed.onChange()
+      } else if (caughtUp && caughtUp.isLacking !== nodes.isLacking && !call.aborted) {
+        reportCaughtUp(caughtUp.completeness)
+      }
     }
-  }
-
-  /** Reads on from the start of the window, or from the end of the last step, and moves the window. */
-  function check(from: bigint, until?: bigint): Delivery<Completeness> {
-    const { horizon } = window
-    const onReached = (time: bigint | undefined): void =>
-      window.advance(time, until ?? horizon, requests.dropped)
-    return reader.read({ from, until, between, onReached })
-  }
-
-  /**
-   * What is read before the horizon has passed it must be read again. A link that can carry the topic once, but not twice, would fall
-   * further and further behind. So after a slow reading, we first catch up with the horizon in steps, and read all that only once.
-   */
-  async function* readWhole(): Delivery<Completeness> {
-    const beganAtMs = monotonicNow()
-    let from = window.start
-    for (let lastMs = Infinity, isGaining = wasSlow; isGaining && window.horizon > from; ) {
-      const [until, stepAtMs] = [window.horizon, monotonicNow()]
-      yield* check(from, until)
-      from = until
-      isGaining = monotonicNow() - stepAtMs < lastMs - MIN_GAIN_MS
-      lastMs = monotonicNow() - stepAtMs
+  })
+  async function* compareDuring<T>(pause: Promise<T>): Delivery<T> {
+    for await (const messages of comparison.during(pause)) {
+      yield* reader.take(messages)
     }
-    const completeness = yield* check(from)
-    wasSlow = monotonicNow() - beganAtMs > SLOW_MS
-    return completeness
+    return await pause
   }
 
   const expectOwn = (push: OwnPush): void => {
@@ -247,39 +201,42 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
       schedule.onPush()
     }
   }
-  onOwnPush(init.servicePeers, expectOwn, ended.signal)
+  onOwnPush(servicePeers, expectOwn, ended.signal)
+  const stopWatching = onConnect(servicePeers, (count) => {
+    nodes.noteConnect()
+    if (count === 1 && nodes.shards.length > 0) {
+      ledger.hurry(MIN_GAP_MS)
+    }
+  })
 
-  let settled = window.findSettled(-Infinity)
   let subscription: Promise<void> | undefined
   try {
     for (let kind: QueryKind = 'whole'; ; ) {
       call.throwIfAborted()
       try {
-        const askedAtMs = monotonicNow()
-        let completeness: Completeness
-        if (kind === 'news') {
-          completeness = yield* readNews()
-        } else {
-          const recent = { from: settled.until, between }
-          completeness = yield* kind === 'whole' ? readWhole() : reader.read(recent)
-          settled = window.findSettled(askedAtMs)
+        if (feed?.isLive === false) {
+          await nodes.connect(signal)
+          yield* compareDuring(delay(intervalMs, ended))
+          continue
         }
+        caughtUp = undefined
+        await start.ask(requests, window)
+        const completeness = yield* start.screen(polls.read(kind, signal), requests, window)
         failures = 0
-        const live = filter && { isLive: news.isLive }
-        const detail = { newest: window.newest, completeness, ...live }
-        report(onProgress, { type: 'store:caught-up', detail })
+        reportCaughtUp(completeness)
         const topics = { contentTopics, pubsubTopic }
         subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
-        const readsAgain = window.rewind(requests.dropped) || choice.moveOn()
-        kind = readsAgain ? schedule.beginWhole() : await schedule.afterSuccess(toRestMs(settled))
+        kind = yield* compareDuring(schedule.afterSuccess(polls.restMs, ledger.isQuiet))
       } catch (error) {
         await recover(error)
         kind = schedule.beginWhole()
       }
     }
   } finally {
+    stopWatching()
     ended.abort()
     ended.close()
+    call.abort() // A comparison may be running.
     call.close()
   }
 }

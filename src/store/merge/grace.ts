@@ -29,7 +29,7 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   if (isBrief(init)) {
     const lag = lagOf(peer)
     lag.isStuck &&= peer.isDownloading === true
-    const isStuck = lag.isStuck && isOccupied(peer, init) && !confirmsEmpty(peer, sources)
+    const isStuck = lag.isStuck && isOccupied(peer, init)
     return lag.ms >= GRACE_MS || isStuck || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
@@ -113,19 +113,9 @@ function isBehindDownload(
   limitMs: number
 ): boolean {
   const isOver = role === 'lists' && monotonicNow() - askedAtMs - usualMs >= limitMs
-  const isEmpty = sources.ready.every(({ page }) => !page?.messages.length)
   // A call that is a download itself would gain little, and two of them would push each other's nodes out.
   const isQuick = usualMs < GRACE_MS
-  return (
-    isOver &&
-    isQuick &&
-    isOccupied(peer, sources.init) &&
-    !(isEmpty && confirmsEmpty(peer, sources))
-  )
-}
-
-function confirmsEmpty(peer: ServicePeer, sources: SourceSet): boolean {
-  return sources.init.policy?.confirmsEmpty === true && sources.isFirst(peer)
+  return isOver && isQuick && isOccupied(peer, sources.init)
 }
 
 function findUsualMs(answered: readonly Source[]): number {
@@ -165,6 +155,9 @@ function chooseLimit(
 ): number {
   const { init, ready } = sources
   const leftMs = Deadline.timeLeftMs(signal)
+  if (init.policy?.isHasty) {
+    return ready.some(({ role, page }) => role !== 'lists' && page?.messages[0]) ? 0 : BRIEF_MS
+  }
   if (isBrief(init) || isDown(peer, init)) {
     return Math.min(GRACE_MS, silentMs + leftMs / 2)
   }

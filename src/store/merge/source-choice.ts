@@ -1,13 +1,14 @@
 import { isForbiddenSomewhere, isUnsupported } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
+import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { MissingNode } from '../../base/peers/read-policy.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import { findUnserved, type Routed, servesTopic, toStatedTopics } from '../../base/peers/shards.ts'
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
 import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
 import type { WalkInit } from '../walk/strategy.ts'
-import { isBehind, isOccupied } from './lag.ts'
+import { isBehind, isOccupied, lagOf } from './lag.ts'
 import type { Role, Source } from './source.ts'
 
 export interface ChoiceOptions {
@@ -94,8 +95,9 @@ export abstract class SourceChoice {
     const peers = candidatesOf(this.init)
     const listed = this.#findListed(MERGED_NODES, peers)
     // The node that is opened first sends the messages.
+    const maxLagMs = this.init.policy?.isHasty ? BRIEF_MS : Infinity
     const rank = (peer: ServicePeer): number =>
-      isBehind(peer) ? 2 : Number(isOccupied(peer, this.init))
+      isBehind(peer) ? 2 : Number(isOccupied(peer, this.init) || lagOf(peer).ms >= maxLagMs)
     const needed = peers.filter((peer) => listed.includes(peer)).sort((a, b) => rank(a) - rank(b))
     const order = new Set([...needed, ...(mode === 'all' ? [] : inListedOrder(peers)), ...peers])
     const least = isExtra ? this.live.length + 1 : 1

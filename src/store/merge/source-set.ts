@@ -123,7 +123,13 @@ export class SourceSet extends SourceChoice {
   #match(): boolean {
     const sender = this.live.find(({ role }) => role !== 'lists')
     for (const source of this.live.filter(({ role }) => role === 'lists')) {
-      if (sender === undefined || !source.match(sender)) {
+      if (sender && source.match(sender)) {
+        continue
+      }
+      if (this.init.policy?.isHasty && sender && source.overlaps(sender)) {
+        source.isLate = true
+        this.#drop(source, lagOf(source.peer).toError(0))
+      } else {
         this.#open(source.peer, 'sends')
       }
     }

@@ -67,7 +67,7 @@ export class Source {
   isLate = false
   /** Defined if the node was dropped. */
   failure: SourceState['failure']
-  readonly #forward: boolean
+  readonly #init: WalkInit
   /** The hashes that it has listed beyond its queue. */
   readonly #listed: Uint8Array[] = []
   #hasEnded = false
@@ -81,7 +81,7 @@ export class Source {
     this.peer = peer
     this.peerId = peer.peerId
     this.since = init.position.last?.time
-    this.#forward = init.forward
+    this.#init = init
     const onSkipped = (hash: Uint8Array, isBeyond: boolean): void => {
       this.#skipped.add(hash)
       this.#beyond ??= isBeyond ? hash : undefined
@@ -158,9 +158,16 @@ export class Source {
     return !hasHole && (!this.queue.needsPage || this.#listed.length === 0)
   }
 
-  /** Aborts its request. The log then names a node that was late. */
+  /** True if it has listed a message that another node has sent. */
+  overlaps({ page }: Source): boolean {
+    const isSent = ({ messageHash }: StoredMessage): boolean =>
+      page?.messages.some((one) => isSame(one.messageHash, messageHash)) === true
+    return this.page?.messages.some(isSent) === true
+  }
+
+  /** Aborts its request. The log then names a node that was late, unless it was hardly given a chance. */
   stop(): void {
-    if (this.isLate) {
+    if (this.isLate && !this.#init.policy?.isHasty) {
       this.running.deadline.abort(new ConnectionError(OVERTAKEN))
     }
     this.running.close().catch(() => {})
@@ -172,7 +179,7 @@ export class Source {
     this.page = page
     this.#hasEnded = page.completeness !== 'more'
     this.rejected.push(...page.rejected)
-    const entries = this.#forward ? page.messages : page.messages.toReversed()
+    const entries = this.#init.forward ? page.messages : page.messages.toReversed()
     if (this.role === 'lists') {
       this.#listed.push(...entries.map(({ messageHash }) => messageHash))
     } else {

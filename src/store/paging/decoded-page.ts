@@ -75,7 +75,8 @@ interface Side {
 /** Reads a page and decodes it. In place of messages that do not decode, it takes those of the neighbouring pages. */
 export async function readDecodedPage(
   init: HistoryPageInit,
-  decoder: MessageDecoder
+  decoder: MessageDecoder,
+  onPassed?: (message: StoredMessage) => void
 ): Promise<DecodedPage> {
   const { size, target } = init
   const first = await readHistoryPage(init)
@@ -123,6 +124,7 @@ export async function readDecodedPage(
         return
       }
       passed[add](message)
+      onPassed?.(message)
       const decoded = await decoder.decode(message)
       if (decoded === undefined) {
         side.skipped++

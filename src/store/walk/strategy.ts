@@ -44,8 +44,8 @@ export interface WalkInit extends FailuresInit {
 export interface WalkStrategy<Page extends MessagePage = MessagePage> {
   /** Tells TypeScript the type of the strategy's pages. It is never set. */
   readonly pageType?: Page
-  /** True for `sources(1)`, which look-ups accept too. @internal */
-  readonly needsAnyNode?: true
+  /** The number of nodes that `sources` reads. @internal */
+  readonly count?: number
   /**
    * Checks its arguments at once, and requests nothing until the result is iterated.
    *

@@ -96,9 +96,10 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
           const { requests } = room.link
           const isWaiting = feed.getState().hasNewer && loading === 0
           await clock.pass(thenMs)
-          // A feed reads an empty initial page again. It also confirms an older node's unverifiable page after a failure.
-          if (isWaiting && initialPage?.messages.length !== 0 && given.protocol === undefined) {
-            expect([room.link.requests - requests, filter?.push]).to.deep.equal([0, undefined])
+          // A feed reads an empty initial page again. Otherwise it sends only the few requests of a comparison.
+          if (isWaiting && initialPage?.messages.length !== 0) {
+            expect(filter?.push).to.equal(undefined)
+            expect(room.link.requests - requests).to.be.at.most(4 * contentTopics.length)
           }
           if (leaves.length === 0) {
             const left = [room.leftovers, loading, room.link.requests - requests, filter?.push]

@@ -206,7 +206,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         }
         const checkOrder = (message: StoredMessage) => {
           // beta4 sorts equal timestamps in its own way.
-          const earlier = due!.filter((one) =>
+          const earlier = (due ?? []).filter((one) =>
             isCurrent ? compareMessages(one, message) < 0 : one.timestamp! < message.timestamp!
           )
           overtaken.push(...numbersOf(earlier).filter((number) => !seen.includes(number)))

@@ -124,8 +124,9 @@ describe('StoreClient.follow', () => {
     await tail.settle(3)
     await tail.stop()
     expect(tail.texts).to.deep.equal(['a'])
-    expect(tail.starts()[0]).to.equal(BigInt(NOW) * MS)
-    expect(new Set(tail.starts().slice(1))).to.deep.equal(new Set([BigInt(NOW + 8) * MS]))
+    // The first request asks for the newest message.
+    expect(tail.starts().slice(0, 2)).to.deep.equal([-1n, BigInt(NOW) * MS])
+    expect(new Set(tail.starts().slice(2))).to.deep.equal(new Set([BigInt(NOW + 8) * MS]))
   })
 
   it('misses nothing after a message with a timestamp in the future [RE-9]', async () => {
@@ -264,7 +265,7 @@ async function heldKeys(run: (count: () => number) => Promise<void>): Promise<vo
 }
 
 describe('StoreClient.follow, after a message with a future timestamp', () => {
-  it('forgets messages older than its time window', async () => {
+  it('forgets messages older than its time window, except those that it compares', async () => {
     const archive = new Archive()
     const controller = new AbortController()
     let nowMs = NOW
@@ -289,7 +290,7 @@ describe('StoreClient.follow, after a message with a future timestamp', () => {
               most = Math.max(most, count())
               nowMs += 1000
               add(nowMs)
-              if (++questions === 60) {
+              if (++questions === 600) {
                 controller.abort(new Error('enough'))
               }
             }
@@ -306,7 +307,7 @@ describe('StoreClient.follow, after a message with a future timestamp', () => {
         expect(error).to.have.property('message', 'enough')
       }
       expect(texts).to.have.length(new Set(texts).size)
-      expect(most).to.be.below(10)
+      expect(most).to.be.at.most(2 * 100 + 2)
     })
   })
 })

@@ -1,0 +1,83 @@
+import { Listeners } from '../../base/lib/listeners.ts'
+import type { FeedList } from './feed-list.ts'
+import type { FeedState } from './types.ts'
+
+const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
+
+export type Direction = 'older' | 'newer'
+
+/** What a feed's reader shows. */
+export interface FeedView<T> {
+  readonly list: FeedList<T> | undefined
+  readonly hasNewer: boolean
+  readonly loading: ReadonlyMap<Direction, unknown>
+}
+
+/** Keeps the errors of a feed, and derives its state. */
+export class FeedStatus<T> {
+  state: FeedState<T>
+  readonly #view: FeedView<T>
+  readonly #listeners = new Listeners<void>()
+  #errors: Partial<Record<'final' | 'page' | 'follow', Error | undefined>> = {}
+  #offline: Error | undefined
+
+  constructor(view: FeedView<T>) {
+    this.#view = view
+    this.state = this.#toState()
+  }
+
+  /** Calls a listener after each change of `state`. Returns a function that removes it. */
+  onChange(listener: () => void): () => void {
+    return this.#listeners.add(listener)
+  }
+
+  readonly setOffline = (error: Error | undefined): void => {
+    this.#offline = error
+    this.update()
+  }
+
+  /** An error that comes while the light node is offline is out of date once that ends. */
+  setError(kind: 'page' | 'follow', error: Error | undefined): void {
+    if (this.#offline !== undefined && error !== undefined) {
+      this.#offline = error
+    } else {
+      this.#errors = { page: this.#errors.page, follow: this.#errors.follow, [kind]: error }
+    }
+  }
+
+  /** Forgets all errors but a final one. */
+  stop(final = this.#errors.final): void {
+    this.#offline = undefined
+    this.#errors = { final }
+  }
+
+  /** Calls the listeners if anything has changed. */
+  update(): void {
+    const state = this.#toState()
+    if (Object.entries(state).some(([key, value]) => value !== Reflect.get(this.state, key))) {
+      this.state = state
+      this.#listeners.emit()
+    }
+  }
+
+  #toState(): FeedState<T> {
+    const { list, hasNewer, loading } = this.#view
+    const { messages = NO_MESSAGES, hasOlder = false, decodeError, ledger } = list ?? {}
+    const { final, page, follow } = this.#errors
+    return Object.freeze({
+      messages,
+      status: final ? 'failed' : list ? 'ready' : 'loading',
+      hasOlder,
+      isLoadingOlder: loading.has('older'),
+      hasNewer,
+      isLoadingNewer: loading.has('newer'),
+      isPartial: ledger?.isPartial ?? false,
+      error:
+        final ??
+        this.#offline ??
+        page ??
+        follow ??
+        (messages.length === 0 ? decodeError : undefined)
+    })
+  }
+}
