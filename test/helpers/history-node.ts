@@ -59,6 +59,13 @@ export async function startHistoryNode(
     address,
     timeOf,
     add,
+    /** Removes the messages with these numbers, as an operator does. */
+    async remove(...numbers: number[]) {
+      for (const time of numbers.map(timeOf)) {
+        const range = { contentTopic: TOPIC, since: new Date(time), until: new Date(time + 1) }
+        expect(await node.remove(range)).to.include({ count: 1 })
+      }
+    },
     stop: () => node.close(),
     async start() {
       await node.close()

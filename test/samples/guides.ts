@@ -27,7 +27,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     {},
     CONNECTS
   ],
-  'docs/feed.md': [], // history.node.spec.ts and the two specs of feeds run these.
+  'docs/feed.md': [], // history.node.spec.ts and the specs of feeds run these.
   'docs/more/public-networks.md': [], // No test may contact them.
   'docs/more/tanstack-query.md': [], // history.node.spec.ts runs it.
   'docs/more/testing.md': [{}, {}],

@@ -16,8 +16,9 @@ import { FEED_GUIDE } from './feed-app.ts'
 import { readSample } from './recipes.ts'
 
 const APP = `
-  import { Activity, StrictMode } from 'react'
+  import { Activity, Profiler, StrictMode } from 'react'
   import { createRoot, hydrateRoot } from 'react-dom/client'
+  import { createFeed } from 'waku-light'
   import { sources, StoreClient } from 'waku-light/store'
   import { encrypted } from 'waku-light/encryption'
   import { FilterClient } from 'waku-light/filter'
@@ -36,9 +37,24 @@ const APP = `
     }
   }
 
+  /** What has happened in the page. A test can empty these lists. */
+  export const seen = { pageSizes: [], renders: [], mutations: [] }
+  const { follow } = StoreClient.prototype
+  StoreClient.prototype.follow = function (criteria, options) {
+    const onProgress = (event) => {
+      if (event.type === 'store:page') seen.pageSizes.push(event.detail.count)
+      options.onProgress(event)
+    }
+    return follow.call(this, criteria, { ...options, onProgress })
+  }
+  new MutationObserver((changes) => {
+    seen.mutations.push(...changes.map(({ type, addedNodes }) => addedNodes[0]?.textContent ?? type))
+  }).observe(container, { subtree: true, childList: true, attributes: true, characterData: true })
+  const noteRender = () => seen.renders.push(container.querySelectorAll('li').length)
+
   function render(element) {
     root ??= createRoot(document.body.appendChild(container))
-    root.render(<StrictMode>{element}</StrictMode>)
+    root.render(<StrictMode><Profiler id="app" onRender={noteRender}>{element}</Profiler></StrictMode>)
   }
 
   export function show(changes) {
@@ -46,9 +62,12 @@ const APP = `
     render(mode !== 'gone' && <Activity mode={mode}><LiveFeed {...others} /></Activity>)
   }
 
-  export function connect(address) {
-    show({ node: createLightNode({ serviceNodes: [address] }) })
+  export function connect(...serviceNodes) {
+    show({ node: createLightNode({ serviceNodes }) })
   }
+
+  /** What the plain JavaScript sample imports. */
+  export const imports = { createFeed, createLightNode, StoreClient, text }
 
   export async function hydrate(html, initialPage, address, isPromise) {
     document.body.appendChild(container).innerHTML = html
@@ -131,9 +150,15 @@ export function useLiveFeedPage() {
   })
 }
 
-export async function open(count: number, options?: ServiceNodeOptions) {
+export async function startService(count: number, options?: ServiceNodeOptions) {
   const service = await startHistoryNode(count, options)
   resources.add(() => service.close())
+  return service
+}
+
+/** Starts a service node with `count` posts, and opens an empty tab. */
+export async function open(count: number, options?: ServiceNodeOptions) {
+  const service = await startService(count, options)
   tab = await browser.newPage()
   resources.add(() => tab.close())
   tab.setDefaultTimeout(150_000)
