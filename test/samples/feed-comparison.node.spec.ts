@@ -84,8 +84,9 @@ describe('a feed that compares its posts with the nodes, in a browser [slow]', (
     await shows(texts(10, 30))
     await stopClocks()
     await call('connect', service.address)
-    await shows(without(texts(10, 30), 'm15'))
-    expect(await tab.evaluate('page.calls.page'), 'pages').to.equal(0)
+    // The list is then shorter than a page, so the feed reads the next one.
+    await shows(without(texts(0, 30), 'm15'))
+    expect(await tab.evaluate('page.calls.page'), 'pages').to.equal(1)
   })
 
   it('drops a removed post from a kept list as soon as the reader is back', async () => {
