@@ -1,6 +1,6 @@
 module go-waku-peer
 
-go 1.23.0
+go 1.27
 
 require (
 	github.com/ethereum/go-ethereum v1.16.3

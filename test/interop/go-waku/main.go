@@ -103,7 +103,7 @@ func parseConfig(args []string) (config, error) {
 	})
 	flags.Func("shards", "comma-separated shard `numbers` (default 0)", func(text string) error {
 		cfg.shards = nil
-		for _, part := range strings.Split(text, ",") {
+		for part := range strings.SplitSeq(text, ",") {
 			shard, err := parseUint16(part)
 			if err != nil {
 				return err
