@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { runs, seed } from '../../test/helpers/property.ts'
 import { Counter, type CounterStore, type MessageIdRange } from '../src/counter.ts'
 import { KEPT_EPOCHS } from '../src/counter-record.ts'
@@ -137,7 +137,7 @@ describe('RLN counter', () => {
       fault: fc.constantFrom('none', 'none', 'none', 'not saved', 'killed after saving', 'cleared')
     })
     let total = 0
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(step, { minLength: 40, maxLength: 80 }),
       async (steps) => {
         const disks = [new Map<string, string>(), new Map<string, string>()]

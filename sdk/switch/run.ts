@@ -68,7 +68,7 @@ export async function run(
   return output.stdout
 }
 
-/** Undoes what `npm run` added. Otherwise our pinned Node.js would build the app's native modules. */
+/** Undoes what `npm run` added. Otherwise the app's install scripts could find our tools instead of the user's. */
 function userEnvironment(): NodeJS.ProcessEnv {
   const isOurs = (folder: string): boolean =>
     folder.endsWith(`node_modules${sep}.bin`) &&

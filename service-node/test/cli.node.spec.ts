@@ -195,12 +195,10 @@ describe('waku-light-service-node', () => {
     const preload = join(resources.directory(), 'old.mjs')
     writeFileSync(
       preload,
-      `Object.defineProperty(process.versions, 'node', { value: '20.11.0' })\n`
+      `Object.defineProperty(process.versions, 'node', { value: '24.22.3' })\n`
     )
-    const env = { ...process.env, WAKU_LIGHT_NODE_RESTARTED: '1' }
     const child = spawn(process.execPath, ['--import', pathToFileURL(preload).href, CLI], {
       cwd: ROOT,
-      env,
       stdio: ['ignore', 'ignore', 'pipe']
     })
     let stderr = ''
@@ -210,7 +208,7 @@ describe('waku-light-service-node', () => {
     const [code] = await once(child, 'close')
     expect([code, stderr]).to.deep.equal([
       1,
-      'waku-light-service-node needs Node.js 22.13 or newer, but this is 20.11.0\n'
+      'waku-light-service-node needs Node.js 26 or newer, but this is 24.22.3\n'
     ])
   })
 })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Mark, NO_MARKS } from '../src/archive/archive.ts'
 import {
   findLateArrivals,
@@ -12,10 +12,10 @@ import { makeRows } from './helpers/rows.ts'
 const SECOND = 1_000_000_000n
 
 describe('the record of late arrivals', () => {
-  it('reaches back to every late message since any version, and stays small', () => {
+  it('reaches back to every late message since any version, and stays small', async () => {
     const [row] = makeRows(1)
     const ages = fc.array(fc.bigInt({ min: 0n, max: 1_000n }), { maxLength: 100, size: 'max' })
-    fc.assert(
+    await fc.assert(
       fc.property(ages, fc.boolean(), (seconds, isForward) => {
         const times = seconds.map((age) => NOW - age * SECOND)
         let mark: Mark

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { seed } from '../../test/helpers/property.ts'
 import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
@@ -29,10 +29,10 @@ const draws = PEERS.flatMap((peer) =>
     })
   )
 )
+const [drawn] = await fc.sample(fc.noBias(fc.tuple(...draws)), { seed, numRuns: 1 })
 
 describe(`subscribers get each published message once, with seed ${seed} [slow]`, () => {
   const itBeside = sideBySide(400_000)
-  const [drawn] = fc.sample(fc.tuple(...draws), { seed, numRuns: 1, unbiased: true })
 
   for (const { peer, peerDials, fault, seconds, lateness, standalone } of drawn!) {
     const dialer = peerDials ? peer : 'this version'

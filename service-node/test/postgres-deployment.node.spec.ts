@@ -1,7 +1,7 @@
 import { chownSync, statSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Client } from 'pg'
 import { toHex, type WakuMessage } from 'waku-light/message'
 import {
@@ -34,7 +34,7 @@ import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 
 /** Too long for an index, also when it is compressed. */
-const LONG = fc.sample(fc.uuid(), { seed, numRuns: 200 }).join('')
+const LONG = (await fc.sample(fc.uuid(), { seed, numRuns: 200 })).join('')
 
 function row(fields: Partial<WakuMessage> = {}): ArchivedMessage {
   const encoded = encodeMessage({ timestamp: NOW, ...fields })
@@ -84,7 +84,7 @@ describe('PostgreSQL as it is deployed [slow]', () => {
         timestamp: fc.bigInt(-(2n ** 63n), 2n ** 63n - 2n)
       })
       const all: ArchivedMessage[] = []
-      const property = fc.asyncProperty(fc.array(message), async (messages) => {
+      const property = fc.property(fc.array(message), async (messages) => {
         const rows = messages.map(row)
         all.push(...rows)
         for (const archive of archives) {

@@ -9,10 +9,6 @@ import { listSpecs, QUICK_TITLES } from '../specs.cjs'
 const read = (file: string) => readFileSync(file, 'utf8')
 const importing = (code: string) => `--import=data:text/javascript,${encodeURIComponent(code)}`
 
-const LOCKED_NODES = Object.entries<{ bin?: object; version: string; os: string; cpu: string }>(
-  JSON.parse(read('package-lock.json')).packages
-).filter(([, { bin = {} }]) => 'node' in bin)
-
 const WITHOUT_LINKS = importing(`
   import fs from 'node:fs'
   import { syncBuiltinESMExports } from 'node:module'
@@ -39,13 +35,6 @@ describe('a clone on another machine', () => {
     return { status, output: (stdout + stderr).trim() }
   }
 
-  it('gets a Node.js that does not warn about the features that the tests use', () => {
-    expect(LOCKED_NODES).to.have.length(5)
-    for (const [name, { version }] of LOCKED_NODES) {
-      expect(version.localeCompare('24.18.0', 'en', { numeric: true }), name).not.to.equal(-1)
-    }
-  })
-
   it('keeps the bytes of text and binary files with the settings of Git for Windows', function () {
     if (spawnSync('git', ['cat-file', '-e', 'HEAD:.ci/run']).status !== 0) {
       this.skip() // It was unpacked from a ZIP file.
@@ -55,19 +44,6 @@ describe('a clone on another machine', () => {
         execFileSync('git', ['-c', 'core.autocrlf=true', 'cat-file', mode, `HEAD:${file}`])
       )
       expect(checkedOut!.equals(stored!), file).to.equal(true)
-    }
-  })
-
-  it('starts its commands in the locked Node.js if that of the machine is too old [slow]', () => {
-    for (const [name, { os, cpu }] of LOCKED_NODES) {
-      write(`${name}/package.json`, '{}')
-      write(`${name}/bin/${os === 'win32' ? 'node.exe' : 'node'}`, `#!/bin/sh\necho ${name}`)
-      const machine = importing(`
-        Object.defineProperty(process.versions, 'node', { value: '20.11.0' })
-        Object.defineProperties(process, { platform: { value: '${os}' }, arch: { value: '${cpu}' } })`)
-      for (const command of ['cli.js', 'service-node/cli.js']) {
-        expect(run([machine, write('cli.mjs', read(command))]).output, command).to.equal(name)
-      }
     }
   })
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseCommandLine } from '../../src/cli/flags.ts'
 import { parseTime } from '../../src/cli/times.ts'
 
@@ -105,7 +105,7 @@ describe('the times of the command', () => {
     }
   })
 
-  it('reads any time in any zone', () => {
+  it('reads any time in any zone', async () => {
     const spelling = fc.record({
       seconds: fc.integer({ min: 86_400, max: 4_000_000_000 }),
       quarters: fc.integer({ min: -48, max: 56 }),
@@ -114,7 +114,7 @@ describe('the times of the command', () => {
       beforeZone: fc.constantFrom('', ' '),
       inZone: fc.constantFrom(':', '')
     })
-    fc.assert(
+    await fc.assert(
       fc.property(spelling, ({ seconds, quarters, between, beforeZone, ...separators }) => {
         const iso = new Date((seconds + quarters * 900) * 1_000).toISOString()
         const offset = new Date(Math.abs(quarters) * 900_000).toISOString().slice(11, 16)

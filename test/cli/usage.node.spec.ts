@@ -118,7 +118,7 @@ describe('waku-light: usage', () => {
     cpSync('cli.js', join(folder, 'cli.mjs'))
     writeFileSync(
       join(folder, 'old.cjs'),
-      "Object.defineProperty(process.versions, 'node', { value: '22.12.0' })"
+      "Object.defineProperty(process.versions, 'node', { value: '24.22.3' })"
     )
     const start = (...args: string[]) =>
       spawnSync(process.execPath, [...args, 'cli.mjs'], { cwd: folder, encoding: 'utf8', env: {} })
@@ -129,7 +129,7 @@ describe('waku-light: usage', () => {
     })
     expect(start('--require=./old.cjs')).to.include({
       status: 1,
-      stderr: 'waku-light: Node.js 22.13 or newer is required, but you are running 22.12.0\n'
+      stderr: 'waku-light: Node.js 26 or newer is required, but you are running 24.22.3\n'
     })
   })
 })

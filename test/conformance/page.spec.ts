@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { STORE_BETA4, STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import { pageWalk, walkPages } from '../helpers/page-walks.ts'
@@ -25,7 +25,7 @@ describe(`conformance: pages (seed ${seed}) [long]`, () => {
       }
     }
     await fc.assert(
-      fc.asyncProperty(pageWalk, async (walk) => {
+      fc.property(pageWalk, async (walk) => {
         const topics = ['conformance', 'conformance', 'pages', 'toychat'].map(freshTopic)
         let count = 0
         await walkPages(

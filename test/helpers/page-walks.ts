@@ -1,6 +1,6 @@
 // Random walks with `StoreClient.page`, for fake and real nodes alike.
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toHex, type WakuMessage } from 'waku-light/message'
 import type { HistoryPage, PageOptions, StoreCriteria } from 'waku-light/store'
 
@@ -113,12 +113,12 @@ export async function walkPages(world: PagedWorld, { history, steps }: PageWalk)
   const criteria = { contentTopics: world.topics }
   const joined: string[] = []
   let turn = 0
-  for (let before: string | undefined = page.start; before; ) {
+  for (let before: string | undefined = page.start; before;) {
     const older = await world.page(turn++, criteria, { size: 13, before })
     joined.unshift(...keysOf(older))
     before = older.older
   }
-  for (let after: string | undefined = page.start; after; ) {
+  for (let after: string | undefined = page.start; after;) {
     const newer = await world.page(turn++, criteria, { size: 11, after })
     joined.push(...keysOf(newer))
     after = newer.newer

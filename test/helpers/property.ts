@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 interface Environment {
   readonly FC_SEED?: string
@@ -25,7 +25,7 @@ export function runs(count: number): number {
   return isLong ? count : Math.ceil(count / (environment.TEST_RUN === 'quick' ? 25 : 10))
 }
 
-/** Asserts a synchronous property. */
-export function check<T extends unknown[]>(property: fc.IProperty<T>, count: number): void {
-  fc.assert(property, { seed, numRuns: runs(count) })
+/** Asserts a property, with the seed of this run. */
+export function check<T extends unknown[]>(property: fc.Property<T>, count: number): Promise<void> {
+  return fc.assert(property, { seed, numRuns: runs(count) })
 }

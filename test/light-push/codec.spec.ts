@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { bytes, type Codec, json, LightPushClient, text } from 'waku-light'
 import type { EncodeContext } from 'waku-light/message'
 import { failure, failureOf } from '../helpers/collect.ts'
@@ -26,7 +26,7 @@ describe('LightPushClient.push with a codec', () => {
 
   it(`keeps the order of the calls, whichever are slow, plain, refused or too late (seed ${seed}) [long]`, () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.record({
             ms: fc.constantFrom(undefined, 0, 1, 10, 501, 25_000),

@@ -29,7 +29,7 @@ async function startDelayingProxy(port: number): Promise<number> {
     const far = createConnection({ port, host: '127.0.0.1' })
     near.pipe(far)
     let previous = Promise.resolve()
-    far.on('data', (data) => {
+    far.on('data', (data: Buffer) => {
       previous = previous.then(async () => {
         near.write(data.subarray(0, FIRST_PART_BYTES))
         await delay(40)

@@ -13,8 +13,7 @@ import { startScriptedNode, stopScriptedNodes } from './helpers/scripted-node.ts
 const PEER_ID = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 
 /** Where undici keeps its global dispatcher. */
-const version = Number.parseInt(process.versions.undici!, 10) >= 8 ? 2 : 1
-const key = Symbol.for(`undici.globalDispatcher.${version}`)
+const key = Symbol.for('undici.globalDispatcher.2')
 const global = globalThis as Record<symbol, { dispatch(...args: unknown[]): unknown }>
 
 describe('createSocket', () => {
@@ -31,7 +30,7 @@ describe('createSocket', () => {
     await withCountedTimers(async (pending) => {
       const { socket, closed, gone } = await opened()
       const before = pending()
-      socket.close(1006)
+      ;(socket as WebSocket & { terminate(): void }).terminate()
       expect(pending()).to.equal(before)
       await Promise.all([closed, gone()])
     })

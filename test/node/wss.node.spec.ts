@@ -69,13 +69,12 @@ describe('createLightNode over wss', () => {
     const routes = await ask(urls, { NODE_EXTRA_CA_CERTS: file }, DISPATCHING).finally(() =>
       front.close()
     )
-    const builtIn = Number.parseInt(process.versions.undici!, 10) >= 8 ? 'undici8' : 'undici6'
     const thrice = (route: string) => [route, route, route]
     expect(routes).to.deep.equal({
       'Agent builtIn': thrice('direct'),
       'Agent undici8': thrice('direct'),
       'Agent undici6': thrice('direct'),
-      'ProxyAgent builtIn': thrice(builtIn),
+      'ProxyAgent builtIn': thrice('undici8'),
       'ProxyAgent undici8': thrice('undici8'),
       'ProxyAgent undici6': thrice('undici6')
     })

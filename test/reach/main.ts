@@ -55,7 +55,6 @@ const GIT_URL = `git+${new URL('../..', import.meta.url).href.slice(0, -1)}`
 const TARBALL = '"$PROJECT"/waku-light-[0-9]*.tgz'
 const PNPM = '"$PROJECT"/node_modules/.bin/pnpm'
 
-const NODE_22 = 'node_modules/node22/bin/node'
 const DENO = 'node_modules/.bin/deno run --allow-all'
 const BUN = 'node_modules/.bin/bun run'
 
@@ -71,17 +70,13 @@ const SELECTION: readonly Setup[] = [
   { name: 'Rollup', command: ROLLUP, page: 'out/rollup/page.js' },
   { name: 'a strict Content-Security-Policy', page: 'out/esbuild/page.js', csp: STRICT },
   { name: 'a sandboxed page', page: 'out/esbuild/page.js', csp: 'sandbox allow-scripts' },
-  { name: 'Node 24, import', command: `${process.execPath} main.js` },
-  { name: 'Node 24, require', command: `${process.execPath} main.cjs` },
-  { name: 'Node 22, import', command: 'node_modules/node22/bin/node main.js' },
-  { name: 'Node 22, require', command: 'node_modules/node22/bin/node main.cjs' },
+  { name: 'Node, import', command: `${process.execPath} main.js` },
+  { name: 'Node, require', command: `${process.execPath} main.cjs` },
   { name: 'Deno', command: 'npx deno run --allow-all main.js' },
   { name: 'Bun', command: 'npx bun run main.js' },
-  withLargeMessages('Node 24', process.execPath),
-  withLargeMessages('Node 22', NODE_22),
+  withLargeMessages('Node', process.execPath),
   withLargeMessages('Deno', DENO),
   withLargeMessages('Bun', BUN),
-  withSqlite('Node 22', NODE_22),
   withSqlite('Deno', DENO),
   withSqlite('Bun', BUN),
   { name: 'Vue', command: FRAMEWORKS, page: 'out/frameworks/vue.js' },
@@ -98,7 +93,7 @@ const SELECTION: readonly Setup[] = [
   withSdkAlias('webpack', 'npx webpack --stats errors-only --config sdk/webpack.config.js'),
   afterSwitch('npm'),
   afterSwitch('pnpm'),
-  { name: 'waku-light-rln in Node 22', command: 'node_modules/node22/bin/node prover.js' },
+  { name: 'waku-light-rln in Node', command: `${process.execPath} prover.js` },
   inJest('Jest', `--config '{ "transform": {} }'`),
   inJest('Jest, with jsdom and a set-up file', '--config jest.config.json'),
   typeCheck('6')
@@ -221,7 +216,7 @@ function withLargeMessages(name: string, runtime: string): Setup {
   }
 }
 
-/** Starts a bot three times on one file, the second time in Node 24. Each runtime must keep the other out meanwhile. */
+/** Starts a bot three times on one file, the second time in Node. Each runtime must keep the other out meanwhile. */
 function withSqlite(name: string, runtime: string): Setup {
   const steps = [
     `OTHER_RUNTIME="${process.execPath}" ${runtime} bot.js 1`,
@@ -229,7 +224,7 @@ function withSqlite(name: string, runtime: string): Setup {
     `${runtime} bot.js 3`,
     'echo "$NAME"'
   ]
-  return { name: `${name} and Node 24, in turns on one SQLite file`, command: steps.join(' && ') }
+  return { name: `${name} and Node, in turns on one SQLite file`, command: steps.join(' && ') }
 }
 
 function inVitest(name: string, flags: string): Setup {

@@ -258,8 +258,7 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
           ${set}
           const node = await creating`
         // Node.js 26 ignores what undici 6 sets.
-        const older = `Object.defineProperty(process.versions, 'undici', { value: '8.0.0' })
-          const { ProxyAgent, setGlobalDispatcher: setOlder } = await import('undici6')
+        const older = `const { ProxyAgent, setGlobalDispatcher: setOlder } = await import('undici6')
           setOlder(new ProxyAgent('http://127.0.0.1:${proxy.port}'))`
         for (const [sample, call, cause] of [
           [`${set}; ${create(tcp)}`, 'read(node)', 'would bypass'],

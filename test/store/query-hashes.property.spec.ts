@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { hasErrorCode } from 'waku-light/errors'
 import { toHex, toPubsubTopic } from 'waku-light/message'
 import { StoreClient } from 'waku-light/store'
@@ -39,7 +39,7 @@ const scenario = fc.record({
 describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
   it('delivers each match once, despite failures and restarts at any point [long]', async () => {
     await fc.assert(
-      fc.asyncProperty(scenario, async (given) => {
+      fc.property(scenario, async (given) => {
         const archive = new Archive({ maxPage: given.maxPage, isEndExclusive: true })
         for (const [index, { topic, time }] of given.history.entries()) {
           const contentTopic = TOPICS[topic] ?? ''

@@ -1,6 +1,6 @@
 // Used by the random tests of queries.
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ConnectionError, hasErrorCode, InvalidMessageError, TimeoutError } from 'waku-light/errors'
 import {
   type MessagePage,

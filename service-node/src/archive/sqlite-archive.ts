@@ -184,14 +184,14 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     }
     const start = findRetentionStart(this.#init)
     try {
-      for (let deleted = MAX_DELETED; deleted === MAX_DELETED; ) {
+      for (let deleted = MAX_DELETED; deleted === MAX_DELETED;) {
         deleted = this.#transact(() => {
           const { changes } = this.#database.prepare(DELETE_EXPIRED).run(start, MAX_DELETED)
           return this.#noteDeleted(Number(changes), 'maxAgeMs')
         })
       }
       const before = findKeptSince(this.#init, this.isFull ? this.findOldestTimestamp() : undefined)
-      for (let forgotten = MAX_DELETED; forgotten === MAX_DELETED; ) {
+      for (let forgotten = MAX_DELETED; forgotten === MAX_DELETED;) {
         forgotten = this.#transact(() => this.#prepared.tombstones.forget(before, MAX_DELETED))
       }
     } catch (cause) {
@@ -341,10 +341,9 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       this.#database.exec('COMMIT')
     } catch (error) {
       this.#count = count
-      try {
+      // SQLite rolls back by itself for some errors, a full disk among them.
+      if (this.#database.isTransaction) {
         this.#database.exec('ROLLBACK')
-      } catch {
-        // SQLite rolls back by itself for some errors, a full disk among them. Node 22.13 cannot tell whether it has.
       }
       throw error
     }

@@ -119,7 +119,7 @@ export class SqliteSource implements MessageSource {
  * Opens a database for reading. SQLite would create a missing `-wal` or `-shm` file, which the node might not be able to open. So a
  * database without a log is read without locks.
  *
- * @returns undefined if there is a log without its index, as an earlier release leaves it, or if Node.js is too old for URIs
+ * @returns undefined if there is a log without its index, as an earlier release leaves it, or if the file cannot be opened
  */
 export function openInPlace(
   path: string

@@ -1,4 +1,3 @@
-import type { EventEmitter } from 'node:events'
 import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
@@ -27,7 +26,6 @@ interface WebSocketConnection extends MultiaddrConnection {
   readonly websocket: {
     readonly _receiver: { _maxPayload: number }
     readonly _socket: Socket
-    terminate(): void
   }
   checkBufferedAmount(): void
 }
@@ -45,7 +43,6 @@ interface WebSocketListener extends SocketListener {
   readonly https?: TlsServer
   readonly wsServer: { readonly options: { maxPayload: number } }
   onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
-  onWsServerConnection(websocket: EventEmitter, request: IncomingMessage): void
 }
 
 /** Creates the transports of a node, which apply the limits to incoming connections. */
@@ -121,10 +118,7 @@ function applyLimits(
 
 /** Returns the socket of the connection. */
 function patchWebSocket(connection: WebSocketConnection): Socket {
-  const { websocket } = connection
-  // libp2p aborts with the close code 1006, which `ws` refuses. The socket and its buffers would stay.
-  Object.assign(connection, { sendReset: () => websocket.terminate() })
-  return websocket._socket.on('drain', () => {
+  return connection.websocket._socket.on('drain', () => {
     if (connection.writableNeedsDrain) {
       connection.checkBufferedAmount()
     }
@@ -132,8 +126,8 @@ function patchWebSocket(connection: WebSocketConnection): Socket {
 }
 
 /**
- * Patches the listener of @libp2p/websockets (10.1.21). It does not handle errors of its sockets, so a malformed frame would end the
- * process. And it ignores a connection before its first byte, so a silent one would stay open forever and block closing.
+ * Patches the listener of @libp2p/websockets (10.1.28). It ignores a connection before its first byte, so a silent one would stay
+ * open forever and block closing.
  */
 function patchListener(listener: WebSocketListener, limits: ConnectionLimits): Listener {
   listener.wsServer.options.maxPayload = MAX_HANDSHAKE_BYTES
@@ -154,7 +148,6 @@ function patchListener(listener: WebSocketListener, limits: ConnectionLimits): L
     })
   })
   const onUpgrade = listener.onUpgrade.bind(listener)
-  const onConnection = listener.onWsServerConnection.bind(listener)
   listener.onUpgrade = (request, socket, head) => {
     sockets.delete(toKey(socket))
     if (!limits.acceptOrigin(request)) {
@@ -168,10 +161,6 @@ function patchListener(listener: WebSocketListener, limits: ConnectionLimits): L
     }
     Object.defineProperty(socket, 'remoteAddress', { value: client }) // libp2p reads the client's address from here.
     onUpgrade(request, socket, head)
-  }
-  listener.onWsServerConnection = (websocket, request) => {
-    websocket.on('error', () => undefined)
-    onConnection(websocket, request)
   }
   const close = listener.close.bind(listener)
   listener.close = async () => {

@@ -13,15 +13,12 @@ interface WithConnect extends Transport {
   _connect?(address: Multiaddr, options: { signal?: AbortSignal }): Promise<WebSocket>
 }
 
-/** The code with which libp2p closes aborted connections. `ws` refuses to send it. */
-const ABNORMAL_CLOSURE = 1006
-
 /** A socket that is closing is cut when nothing has arrived for this long. `ws` would keep the process running for 30 s. */
 const CLOSING_MS = 3_000
 
 /**
- * Makes the websocket transport open the URL that a client would open. The original (10.1.21) refuses an address with a path, and
- * leaves the socket open if a dial or a connection is aborted. Other transports stay as they are.
+ * Makes the websocket transport open the URL that a client would open. The original (10.1.28) refuses an address with a path, and
+ * leaves the socket open if a dial is aborted. Other transports stay as they are.
  */
 export function dialLikeClients<Components>(
   create: (components: Components) => Transport
@@ -60,12 +57,8 @@ async function openSocket(address: Multiaddr, signal: AbortSignal | undefined): 
   socket.once('close', () => clearTimeout(closing))
   const close = socket.close.bind(socket)
   socket.close = (code) => {
-    if (code === ABNORMAL_CLOSURE) {
-      socket.terminate()
-    } else {
-      close(code)
-      closing ??= setTimeout(() => socket.terminate(), CLOSING_MS).unref()
-    }
+    close(code)
+    closing ??= setTimeout(() => socket.terminate(), CLOSING_MS).unref()
   }
   try {
     await once(socket, 'open', { signal })

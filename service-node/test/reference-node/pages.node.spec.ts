@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { fromHex, toPubsubTopic } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
@@ -30,7 +30,7 @@ describe(`StoreClient.page at the model of logos-delivery (seed ${seed}) [slow]`
     let round = 0
     await fc.assert(
       // With hours, time ranges are longer than the nodes accept.
-      fc.asyncProperty(pageWalk, fc.constantFrom(1n, 3_600_000_000_000n), (walk, unit) => {
+      fc.property(pageWalk, fc.constantFrom(1n, 3_600_000_000_000n), (walk, unit) => {
         const topics = ['app/22', 'app/22', 'app/27', 'toychat/2'].map(
           (app) => `/${app}/${round++}/a`
         )

@@ -78,7 +78,7 @@ export async function connect(path: string): Promise<LockedDatabase> {
   const sqlite = await import('node:sqlite').catch((cause: unknown) => {
     throw new StorageError(
       'unavailable',
-      'sqliteStorage requires node:sqlite; use Node.js 22.13 or newer, Bun 1.4 or newer, or Deno',
+      'sqliteStorage requires node:sqlite; use Node.js, Bun 1.4 or newer, or Deno',
       { cause }
     )
   })

@@ -37,7 +37,7 @@ export interface SqliteStorage extends ChannelStorage {
 
 /**
  * Creates a channel storage that uses an SQLite file. It persists messages, including unsent ones,
- * and how far each consumer has read (see `Channel.consume`). Requires Node.js 22.13, Bun 1.4 or
+ * and how far each consumer has read (see `Channel.consume`). Requires Node.js, Bun 1.4 or
  * Deno. Some versions of Node.js warn that their SQLite support is experimental.
  *
  * Channels in the same process can share a file. In a second process, `openChannel` rejects with a

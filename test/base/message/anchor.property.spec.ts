@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MESSAGE_VERSION, parseAnchor, toAnchor } from '../../../src/base/message/anchor.ts'
 
 const keys = fc.record({
@@ -19,7 +19,7 @@ function findEnding(ending: RegExp) {
 }
 
 describe('parseAnchor', () => {
-  it('reads an anchor with punctuation around it, or in a link', () => {
+  it('reads an anchor with punctuation around it, or in a link', async () => {
     const before = fc.constantFrom(
       '',
       '(',
@@ -30,7 +30,7 @@ describe('parseAnchor', () => {
       '/p%3D'
     )
     const after = fc.constantFrom('', '.', ',', ')', '>', '!?', '_', '。', '…', ').', '&a=1#top')
-    fc.assert(
+    await fc.assert(
       fc.property(keys, before, after, (key, start, end) => {
         const text = start + toAnchor(key, MESSAGE_VERSION) + end
         expect(parseAnchor(text)).to.deep.equal({ ...key, isMessage: true, side: 0 })
@@ -49,8 +49,8 @@ describe('parseAnchor', () => {
     expect(parseAnchor(findEnding(/_$/).anchor.replace(/_$/, '-'))).to.equal(undefined)
   })
 
-  it('refuses an anchor with a changed character, with other text, or with a second one', () => {
-    fc.assert(
+  it('refuses an anchor with a changed character, with other text, or with a second one', async () => {
+    await fc.assert(
       fc.property(keys, fc.nat(63), (key, index) => {
         const anchor = toAnchor(key, MESSAGE_VERSION)
         const changed = [...anchor].with(index, anchor[index] === 'B' ? 'C' : 'B').join('')

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { byHistoryOrder } from 'waku-light/message'
 import { MESSAGE_VERSION, toAnchor } from '../../../src/base/message/anchor.ts'
 import { compareMessages } from '../../../src/base/message/order.ts'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isWakuLightError } from 'waku-light/errors'
 import { check, seed } from '../../helpers/property.ts'
 import { CODECS, type CodecCase } from './codecs.ts'
@@ -72,8 +72,8 @@ const mutation = fc.record({
 
 for (const codec of CODECS) {
   describe(`${codec.name} (seed ${seed}) [long]`, () => {
-    it('round-trips every value', () => {
-      check(
+    it('round-trips every value', async () => {
+      await check(
         fc.property(codec.values, (value) => {
           expect(clean(codec.decode(codec.encode(value)))).to.deep.equal(clean(value))
         }),
@@ -81,8 +81,8 @@ for (const codec of CODECS) {
       )
     })
 
-    it('agrees with the twin on mutated bytes, and throws only typed errors', () => {
-      check(
+    it('agrees with the twin on mutated bytes, and throws only typed errors', async () => {
+      await check(
         fc.property(codec.values, fc.array(mutation, { maxLength: 3 }), (value, mutations) => {
           let bytes = [...codec.encode(value)]
           for (const { at, cut, put } of mutations) {
@@ -94,13 +94,13 @@ for (const codec of CODECS) {
       )
     })
 
-    it('agrees with the twin on shuffled, repeated, mistyped and unknown fields', () => {
-      check(
+    it('agrees with the twin on shuffled, repeated, mistyped and unknown fields', async () => {
+      await check(
         fc.property(
           codec.values,
           codec.values,
           fc.array(junkField, { maxLength: 4 }),
-          fc.infiniteStream(fc.nat()),
+          fc.iterator(fc.nat(), { minLength: Infinity }),
           (value, other, junk, order) => {
             const fields = [codec.encode(value), codec.encode(other)].flatMap(split)
             const keys = order[Symbol.iterator]()
@@ -114,8 +114,8 @@ for (const codec of CODECS) {
       )
     })
 
-    it('agrees with the twin on random bytes', () => {
-      check(
+    it('agrees with the twin on random bytes', async () => {
+      await check(
         fc.property(fc.array(junkField, { maxLength: 6 }), (junk) => {
           compare(codec, Uint8Array.from(junk.flat()))
         }),

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { hasErrorCode, LimitExceededError } from 'waku-light/errors'
 import { fromHex, toHex, type WakuMessage } from 'waku-light/message'
 import {
@@ -59,11 +59,17 @@ function fieldsOf(
 }
 
 for (const codec of CODECS) {
-  const [sample] = fc.sample(codec.values, { seed: 7, numRuns: 40 }).slice(-1)
-  const bytes = [...codec.encode(sample)]
-  const good = outcome(codec, bytes)
-
   describe(codec.name, () => {
+    let sample: unknown
+    let bytes: number[]
+    let good: unknown
+
+    before(async () => {
+      sample = (await fc.sample(codec.values, { seed: 7, numRuns: 40 })).at(-1)
+      bytes = [...codec.encode(sample)]
+      good = outcome(codec, bytes)
+    })
+
     it('round-trips a value', () => {
       expect(good).to.deep.equal(clean(sample))
     })

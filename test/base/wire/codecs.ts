@@ -1,5 +1,5 @@
 // Every codec in src/base/wire with the schema for its twin, the expected result, and values to test.
-import fc, { type Arbitrary } from 'fast-check'
+import * as fc from 'fast-check'
 import {
   decodeFilterSubscribeRequest,
   decodeFilterSubscribeResponse,
@@ -52,7 +52,7 @@ export interface CodecCase<T = unknown> {
   /** The expected result, computed with the twin. Throws a TwinError if the codec must reject the bytes. */
   readonly twin: (bytes: Uint8Array) => unknown
   /** Values that round-trip. */
-  readonly values: Arbitrary<T>
+  readonly values: fc.Arbitrary<T>
 }
 
 const text = fc.string({ unit: 'grapheme', maxLength: 12 })
@@ -64,8 +64,8 @@ const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n })
 const pageSize = fc.bigInt({ min: 0n, max: 2n ** 63n - 1n })
 const uint32 = fc.nat({ max: 0xffffffff })
 const hash = bytes({ minLength: 32, maxLength: 32 })
-const list = <T>(item: Arbitrary<T>) => fc.array(item, { maxLength: MAX_COUNT })
-const optional = <T>(item: Arbitrary<T>) => fc.option(item, { nil: undefined })
+const list = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: MAX_COUNT })
+const optional = <T>(item: fc.Arbitrary<T>) => fc.option(item, { nil: undefined })
 
 function need(...values: unknown[]): void {
   if (values.includes(undefined)) {

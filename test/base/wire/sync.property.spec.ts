@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isWakuLightError } from 'waku-light/errors'
 import { decodeSyncPayload, encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import {
@@ -95,8 +95,8 @@ function attempt(bytes: Uint8Array): SyncPayload | EmptySyncPayload | undefined 
 }
 
 describe(`decodeSyncPayload (seed ${seed}) [long]`, () => {
-  it('round-trips every payload', () => {
-    check(
+  it('round-trips every payload', async () => {
+    await check(
       fc.property(payloads, (payload) => {
         const bytes = encodeSyncPayload(payload)
         const { layout } = payload.scope
@@ -110,8 +110,8 @@ describe(`decodeSyncPayload (seed ${seed}) [long]`, () => {
     )
   })
 
-  it('throws for every truncation, except at the end of a range', () => {
-    check(
+  it('throws for every truncation, except at the end of a range', async () => {
+    await check(
       fc.property(payloads, ({ scope: header, ranges }) => {
         const bytes = encodeSyncPayload({ scope: header, ranges })
         const ends = new Set(
@@ -149,7 +149,7 @@ describe(`decodeSyncPayload (seed ${seed}) [long]`, () => {
     )
   })
 
-  it('throws a typed error for mutated bytes, or returns a payload that encodes to the same bytes', () => {
+  it('throws a typed error for mutated bytes, or returns a payload that encodes to the same bytes', async () => {
     const mutation = fc.tuple(
       fc.nat(),
       fc.nat({ max: 3 }),
@@ -159,7 +159,7 @@ describe(`decodeSyncPayload (seed ${seed}) [long]`, () => {
       )
     )
     let accepted = 0
-    check(
+    await check(
       fc.property(
         payloads,
         fc.array(mutation, { minLength: 1, maxLength: 3 }),
@@ -188,8 +188,8 @@ describe(`decodeSyncPayload (seed ${seed}) [long]`, () => {
     expect(accepted).to.be.greaterThan(20)
   })
 
-  it('throws only typed errors for random bytes', () => {
-    check(
+  it('throws only typed errors for random bytes', async () => {
+    await check(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         attempt(bytes)
       }),

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../src/base/lib/bytes.ts'
 import { compareMessages } from '../../../src/base/message/order.ts'
 import {
@@ -48,24 +48,24 @@ const position = fc.record({
 })
 
 describe(`toKey (seed ${seed})`, () => {
-  it('sorts like compareMessages, and in reverse when inverted', () => {
+  it('sorts like compareMessages, and in reverse when inverted', async () => {
     const property = fc.property(position, position, (a, b) => {
       const order = Math.sign(compareMessages(a, b))
       expect(Math.sign(compareBytes(toKey(a), toKey(b)))).to.equal(order)
       expect(Math.sign(compareBytes(invertKey(toKey(b)), invertKey(toKey(a))))).to.equal(order)
     })
-    fc.assert(property, { seed })
+    await fc.assert(property, { seed })
   })
 })
 
 describe('toTimeKey', () => {
-  it('sorts before every key of its timestamp, and after every earlier one', () => {
+  it('sorts before every key of its timestamp, and after every earlier one', async () => {
     const property = fc.property(position, ({ timestamp, messageHash }) => {
       const key = toKey({ timestamp, messageHash })
       expect(compareBytes(toTimeKey(timestamp), key)).to.be.at.most(0)
       expect(compareBytes(toTimeKey(timestamp + 1n), key)).to.be.at.least(0)
     })
-    fc.assert(property, { seed })
+    await fc.assert(property, { seed })
   })
 
   it('clamps timestamps that are out of range', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Archive, ArchiveCriteria } from 'waku-light/archive'
 import { toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
@@ -115,7 +115,7 @@ export function archiveProperties(
 ): void {
   describe(`${name} compared with a model (seed ${seed})`, () => {
     it('returns the same messages as the model after random puts, prunes and walks [long]', async () => {
-      const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+      const property = fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
         const [archive, model, reported] = [await create(), new Model(), [] as string[]]
         archive.onAdd((messages) => reported.push(...hashesOf(messages)))
         try {

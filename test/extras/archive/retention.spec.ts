@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Receipt } from '../../../src/extras/archive/channel-archive.ts'
 import {
   MAX_NEEDED_MESSAGES,
@@ -162,7 +162,7 @@ describe('planRetention', () => {
     expect(forgotten).to.have.members([flood[0]])
   })
 
-  it(`removes just the excess, and leaves no hole among the readable messages (seed ${seed}) [long]`, () => {
+  it(`removes just the excess, and leaves no hole among the readable messages (seed ${seed}) [long]`, async () => {
     const topics = fc.array(
       fc.array(fc.constantFrom(true, false, undefined), { maxLength: 60, size: 'max' })
     )
@@ -183,6 +183,6 @@ describe('planRetention', () => {
         }
       }
     )
-    check(property, 1_000)
+    await check(property, 1_000)
   })
 })

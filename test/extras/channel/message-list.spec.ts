@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MESSAGE_VERSION, toAnchor } from '../../../src/base/message/anchor.ts'
 import { createIdentity, identify } from '../../../src/base/message/identity.ts'
 import type { Copy } from '../../../src/extras/channel/view/channel-message.ts'
@@ -80,7 +80,7 @@ describe('the identity of a message', () => {
 })
 
 describe('the message list', () => {
-  it(`is the same whatever the order in which copies arrive (seed ${seed}) [long]`, () => {
+  it(`is the same whatever the order in which copies arrive (seed ${seed}) [long]`, async () => {
     const copies = fc.array(
       fc.record({
         id: fc.constantFrom('a', 'b', 'c', 'd'),
@@ -92,8 +92,8 @@ describe('the message list', () => {
       }),
       { maxLength: 12 }
     )
-    check(
-      fc.property(copies, fc.infiniteStream(fc.nat()), (all, random) => {
+    await check(
+      fc.property(copies, fc.iterator(fc.nat(), { minLength: Infinity }), (all, random) => {
         const list = new MessageList<string>()
         const other = new MessageList<string>()
         const shuffled = all

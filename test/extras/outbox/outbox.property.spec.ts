@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toHex } from 'waku-light/message'
 import { isFinished, type Outbox, type OutboxEntry } from 'waku-light/outbox'
 import { isLong, runs, seed } from '../../helpers/property.ts'
@@ -205,7 +205,7 @@ async function check(scenario: Scenario): Promise<void> {
 
 describe(`createOutbox with random faults (seed ${seed}) [long]`, () => {
   it('loses no entry, sends none as two messages, keeps the order, and finishes all', async () => {
-    await fc.assert(fc.asyncProperty(scenarios, check), { seed, numRuns: runs(200) })
+    await fc.assert(fc.property(scenarios, check), { seed, numRuns: runs(200) })
   })
 
   it('finds a message that left late, although a store is slow to list it', () =>

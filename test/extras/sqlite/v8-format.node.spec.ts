@@ -1,7 +1,7 @@
 import { deepStrictEqual } from 'node:assert'
 import { Deserializer } from 'node:v8'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encode } from '../../../src/extras/sqlite/records.ts'
 import { decodeV8, encodeV8 } from '../../../src/extras/sqlite/v8-format.ts'
 import { check, seed } from '../../helpers/property.ts'
@@ -37,7 +37,7 @@ describe('the records of an SQLite file in a runtime without V8', () => {
     expectKept(JSON.parse('{ "__proto__": { "a": 1 }, "7": 2, "4294967294": 3 }'))
   })
 
-  it(`keep random values (seed ${seed}) [long]`, () => {
+  it(`keep random values (seed ${seed}) [long]`, async () => {
     const anything = fc.anything({
       stringUnit: 'binary',
       withBigInt: true,
@@ -47,7 +47,7 @@ describe('the records of an SQLite file in a runtime without V8', () => {
       withTypedArray: true,
       maxDepth: 3
     })
-    check(fc.property(anything, expectKept), 2_000)
+    await check(fc.property(anything, expectKept), 2_000)
   })
 
   it('keep objects that occur twice', () => {

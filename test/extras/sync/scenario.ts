@@ -1,5 +1,5 @@
 // Random sets of messages for two sides: their size, distribution in time, and differences.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { SyncWindow } from '../../../src/extras/sync/index.ts'
 import { type Entry, toEntry } from './twin.ts'
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { ReplyOptions } from '../../../src/extras/sync/engine/reply.ts'
 import { check, isLong, seed } from '../../helpers/property.ts'
 import { ours, type PairResult, reconcile, reference } from './pair.ts'
@@ -28,8 +28,8 @@ function expectNoRepeats({ initiator, responder }: PairResult): void {
 }
 
 describe(`SyncSession (seed ${seed}) [long]`, () => {
-  it('finds every difference once on each side [SY-4]', () => {
-    check(
+  it('finds every difference once on each side [SY-4]', async () => {
+    await check(
       fc.property(scenarios(maxSize), fc.constantFrom('topics', 'shards'), (scenario, layout) => {
         const { a, b, window } = scenario
         const result = reconcile(ours(a, { window, layout: layout }), ours(b, { window }))
@@ -43,8 +43,8 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     )
   })
 
-  it('finds every difference with any options on either side', () => {
-    check(
+  it('finds every difference with any options on either side', async () => {
+    await check(
       fc.property(scenarios(maxSize / 2), options, options, (scenario, first, second) => {
         const { a, b, window } = scenario
         const result = reconcile(
@@ -58,8 +58,8 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     )
   })
 
-  it('finds the messages that each side must send if tellAll is off', () => {
-    check(
+  it('finds the messages that each side must send if tellAll is off', async () => {
+    await check(
       fc.property(scenarios(maxSize / 2), fc.boolean(), (scenario, both) => {
         const { a, b, window } = scenario
         const quiet = { maxParts: 16, tellAll: false, tellAgain: false }
@@ -78,8 +78,8 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
   })
 
   for (const role of ['initiator', 'responder']) {
-    it(`finds every difference with the reference node, as ${role}`, () => {
-      check(
+    it(`finds every difference with the reference node, as ${role}`, async () => {
+      await check(
         fc.property(scenarios(2_000), options, (scenario, tuning) => {
           const { a, b, window } = scenario
           const init = { window, options: tuning }
@@ -114,8 +114,8 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     }
   }
 
-  it('ends even if the reference node includes the end of the window', () => {
-    check(
+  it('ends even if the reference node includes the end of the window', async () => {
+    await check(
       fc.property(scenarios(300), ({ a, b, window }) => {
         const late = toEntry(window.timeEnd, -7)
         const result = reconcile(
@@ -129,8 +129,8 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
     )
   })
 
-  it('takes two small frames if there are no differences', () => {
-    check(
+  it('takes two small frames if there are no differences', async () => {
+    await check(
       fc.property(scenarios(maxSize), ({ a, window }) => {
         const result = reconcile(ours(a, { window }), ours(a, { window }))
         fc.pre(window.timeEnd - window.timeStart === HOUR)

@@ -1,6 +1,6 @@
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isWakuLightError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
 import { RECONCILIATION_PROTOCOL, TRANSFER_PROTOCOL } from 'waku-light/wire'
@@ -31,7 +31,7 @@ describe(`createSync (seed ${seed}) [long]`, () => {
       secondsAgo: fc.integer({ min: 30, max: 3_500 })
     })
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(place, { maxLength: 300 }),
         fc.constantFrom('waku-light', 'node-v0.36.0', 'node-v0.41.0'),
         async (places, agentVersion) => {
@@ -72,7 +72,7 @@ describe(`createSync (seed ${seed}) [long]`, () => {
       kind: fc.constantFrom('set', 'cut', 'insert')
     })
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(change, { minLength: 1, maxLength: 3 }),
         fc.array(change, { minLength: 1, maxLength: 3 }),
         async (payloadChanges, transferChanges) => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import type { WakuMessage } from 'waku-light/message'
 import { decodeLightPushRequest, decodeWakuMessage } from 'waku-light/wire'
@@ -69,7 +69,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
 
   it('is kept in each topic under a limit on their number [long]', () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.record({
           calls: fc.array(
             fc.record({

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ConnectionError, TimeoutError, UnsupportedError } from 'waku-light/errors'
 import { LightPushClient } from 'waku-light/light-push'
 import { messageHash } from 'waku-light/message'
@@ -108,7 +108,7 @@ function messageOf({ protocol, bytes }: FakeRequest): Uint8Array {
 describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
   it('never exceeds its attempts, and never reports more than it knows [RE-1] [long]', () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(script, { maxLength: 5 }),
         fc.integer({ min: 1, max: 8 }),
         fc.integer({ min: 1, max: 4 }),

@@ -48,4 +48,4 @@ for (const kind of ['Agent', 'ProxyAgent'] as const) {
     routes[`${kind} ${name}`] = found
   }
 }
-process.send!(routes, () => process.disconnect())
+process.send!(routes, () => process.disconnect!())

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { byHistoryOrder, type StoredMessage } from 'waku-light'
 import { STORE_BETA4 } from 'waku-light/store'
 import { compareMessages } from '../../../src/base/message/order.ts'
@@ -48,7 +48,7 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
 
   it('has no hole, duplicate or leftover request', () =>
     fc.assert(
-      fc.asyncProperty(story, async (given) => {
+      fc.property(story, async (given) => {
         clock.reset()
         const room = new Room(clock, given.protocol)
         const contentTopics = TOPIC_SETS[given.topics]

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toDate, toHex } from 'waku-light/message'
 import {
   type FollowProgress,
@@ -62,7 +62,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
 
   it('has full pages of plain data that join up from any message, and count each piece of junk once', () =>
     fc.assert(
-      fc.asyncProperty(history, size, maxPage, fc.nat(), async (rows, size, maxPage, pick) => {
+      fc.property(history, size, maxPage, fc.nat(), async (rows, size, maxPage, pick) => {
         const archive = new Archive({ maxPage })
         const all = numbersOf(fill(archive, rows))
         const store = new StoreClient(new FakePeers([archivePeer(archive)]))
@@ -153,7 +153,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
 
   it("delivers each valid message from the page's start on once and in order, however late it comes and whichever node fails, and downloads little else", () =>
     fc.assert(
-      fc.asyncProperty(fc.oneof(story, plainStory), async (given) => {
+      fc.property(fc.oneof(story, plainStory), async (given) => {
         clock.reset()
         const archive = new Archive(given)
         const contentTopics = TOPIC_SETS[given.topics]

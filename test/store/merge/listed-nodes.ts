@@ -1,6 +1,6 @@
 // Listed nodes that each have a part of a random history.
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ConnectionError } from 'waku-light/errors'
 import { toPubsubTopic } from 'waku-light/message'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
@@ -152,7 +152,7 @@ export async function checkNodes(
   change = (given: Scenario): Scenario => given
 ): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(scenario.map(change), (given) => property(new ListedNodes(given, kinds))),
-    { seed, numRuns: runs(count), unbiased: true }
+    fc.property(scenario.map(change), (given) => property(new ListedNodes(given, kinds))),
+    { seed, numRuns: runs(count), plugins: [fc.unbiased()] }
   )
 }

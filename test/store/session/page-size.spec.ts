@@ -1,6 +1,6 @@
 // `Archive` throws if a request with a cursor differs from the one that the cursor came from.
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LimitExceededError } from 'waku-light/errors'
 import { fromHex, toPubsubTopic } from 'waku-light/message'
 import { StoreClient } from 'waku-light/store'
@@ -22,7 +22,7 @@ function hashesIn(response: Uint8Array): string[] {
 describe(`StoreClient, if pages must change their size (seed ${seed}) [long]`, () => {
   it('delivers each match once, and never changes the size under a cursor', () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.record({
           ...QUERY,
           history: fc.array(fc.tuple(fc.nat(2), fc.oneof(fc.nat(2), fc.nat(200))), {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LightPushClient } from 'waku-light/light-push'
 import { fromHex, toHex, toPubsubTopic, toShard } from 'waku-light/message'
 import {
@@ -120,7 +120,7 @@ describe(`page, count, last and query (seed ${seed}) [long]`, () => {
 
   it('give only matches, and all that were stored before the call, wherever the shards are, and under a rate limit', () =>
     fc.assert(
-      fc.asyncProperty(scenario, async (given) => {
+      fc.property(scenario, async (given) => {
         const { forward, pageLimit, hasTopics, hasOldNode } = given
         const { contentTopics, ...range } = criteriaOf(given)
         const criteria = (hasTopics ? { contentTopics, ...range } : range) as Criteria
@@ -197,7 +197,7 @@ describe(`push, has and lookup (seed ${seed})`, () => {
 
   it('publishes on every shard, and needs one attempt once the shards are known', () =>
     fc.assert(
-      fc.asyncProperty(spread, async (given) => {
+      fc.property(spread, async (given) => {
         const lightPush = new LightPushClient(setUp(given).servicePeers)
         for (const isKnown of [given.areShardsKnown, true]) {
           const results = await Promise.all(
@@ -214,7 +214,7 @@ describe(`push, has and lookup (seed ${seed})`, () => {
 
   it('finds each stored message once, and asks no node whose shards others have answered for', () =>
     fc.assert(
-      fc.asyncProperty(spread, fc.boolean(), async (given, namesTopics) => {
+      fc.property(spread, fc.boolean(), async (given, namesTopics) => {
         // An old node can only be searched.
         const options = namesTopics || given.hasOldNode ? { within: { contentTopics: TOPICS } } : {}
         const absent = new Uint8Array(32)

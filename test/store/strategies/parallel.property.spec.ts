@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toHex } from 'waku-light/message'
 import { parallel, StoreClient } from 'waku-light/store'
 import { decodeStoreQueryResponse } from 'waku-light/wire'
@@ -35,7 +35,7 @@ const scenario = fc.record({
 
 describe(`parallel, with random timestamps (seed ${seed})`, () => {
   it('delivers each match once and in order, buffers one page per walk, and limits its requests [long]', async () => {
-    const check = fc.asyncProperty(scenario, async (given) => {
+    const check = fc.property(scenario, async (given) => {
       const { forward, maxPage, walks, hops } = given
       const archive = new Archive({ maxPage, isEndExclusive: true })
       let time = BASE

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toPubsubTopic } from 'waku-light/message'
 import {
   type MessagePage,
@@ -116,7 +116,7 @@ async function walk<Page extends MessagePage>(
 }
 
 const check = (run: (scenario: Scenario) => Promise<void>, numRuns: number): Promise<void> =>
-  fc.assert(fc.asyncProperty(scenario, run), {
+  fc.assert(fc.property(scenario, run), {
     seed,
     numRuns: runs(numRuns)
   })

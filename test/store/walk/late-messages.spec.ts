@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { hasErrorCode } from 'waku-light/errors'
 import { toPubsubTopic } from 'waku-light/message'
 import {
@@ -76,7 +76,7 @@ describe(`a position, if messages reach the node late (seed ${seed}) [long]`, ()
 
   it('gives each message once, after any page or failure, at any node and with any strategy', () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.record({
           versions: fc.array(fc.constantFrom(STORE_QUERY_3, STORE_BETA4), {
             minLength: 2,

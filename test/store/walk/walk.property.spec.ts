@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toHex, toPubsubTopic } from 'waku-light/message'
 import {
   STORE_BETA4,
@@ -108,7 +108,7 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
     numRuns: number,
     scenarios: fc.Arbitrary<Scenario> = scenario
   ): Promise<void> =>
-    fc.assert(fc.asyncProperty(scenarios, run), {
+    fc.assert(fc.property(scenarios, run), {
       seed,
       numRuns: runs(numRuns)
     })

@@ -2,7 +2,7 @@ import { yamux } from '@chainsafe/libp2p-yamux'
 import { type Stream, StreamMessageEvent } from '@libp2p/interface'
 import { lpStream, multiaddrConnectionPair, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { compareBytes } from '../../../../src/base/lib/bytes.ts'
 import { createFrames, PacedWriter } from '../../../../src/base/peers/transport/frames.ts'
@@ -32,8 +32,8 @@ describe('createFrames', () => {
 
   it(`returns each frame in a buffer of its own size, however the bytes are cut (seed ${seed}) [long]`, async () => {
     const lengths = fc.array(fc.oneof(fc.nat(3), fc.nat(400)))
-    const cuts = fc.infiniteStream(fc.integer({ min: 1, max: 300 }))
-    const property = fc.asyncProperty(lengths, cuts, async (sizes, pieces) => {
+    const cuts = fc.iterator(fc.integer({ min: 1, max: 300 }), { minLength: Infinity })
+    const property = fc.property(lengths, cuts, async (sizes, pieces) => {
       const [a, b] = await streamPair()
       const frames = createFrames(a, 400)
       const sent = sizes.map((size) => Uint8Array.from({ length: size }, (_, at) => size + at))
@@ -46,7 +46,7 @@ describe('createFrames', () => {
       })()
       while (wire.length > 0) {
         a.dispatchEvent(new StreamMessageEvent(new Uint8ArrayList(cut(), cut())))
-        for (let turns = pieces.next().value; turns > 0; turns--) await Promise.resolve()
+        for (let turns = pieces.next().value!; turns > 0; turns--) await Promise.resolve()
       }
       await reading
       await b.close()
@@ -198,7 +198,7 @@ describe('createFrames', () => {
     const frames = createFrames(await opened, 150_000)
     const read: (number | undefined)[] = []
     let maxUnread = 0
-    for (let frame = await frames.read(signal); frame !== undefined; ) {
+    for (let frame = await frames.read(signal); frame !== undefined;) {
       read.push(frame[0])
       maxUnread = Math.max(maxUnread, writer.sentBytes - frames.receivedBytes)
       await new Promise((resolve) => setTimeout(resolve, 10))
