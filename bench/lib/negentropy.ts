@@ -71,7 +71,7 @@ class Input {
     return this.bytes.subarray(this.#at - count, this.#at)
   }
   varint(): number {
-    for (let value = 0; ; ) {
+    for (let value = 0; ;) {
       const byte = this.shift()
       value = value * 128 + (byte & 0x7f)
       if (byte < 0x80) {

@@ -61,7 +61,7 @@ function encodeProof(proof: IRateLimitProof): Uint8Array {
 function decodeProof(bytes: Uint8Array): IRateLimitProof | undefined {
   const fields = new Map(PROOF_FIELDS.map((name): [string, Uint8Array] => [name, new Uint8Array()]))
   try {
-    for (const input = reader(bytes); input.pos < input.len; ) {
+    for (const input = reader(bytes); input.pos < input.len;) {
       const tag = input.uint32()
       const name = PROOF_FIELDS[(tag >>> 3) - 1]
       if (name === undefined || (tag & 7) !== 2) {

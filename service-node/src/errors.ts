@@ -1,9 +1,6 @@
 /** The error codes of {@link ServiceNodeError}. */
 export type ServiceNodeErrorCode =
-  | 'ERR_DATABASE_IN_USE'
-  | 'ERR_DATABASE'
-  | 'ERR_KEY_FILE'
-  | 'ERR_LISTEN'
+  'ERR_DATABASE_IN_USE' | 'ERR_DATABASE' | 'ERR_KEY_FILE' | 'ERR_LISTEN'
 
 /** Thrown when the service node can't start or its database fails. */
 export class ServiceNodeError extends Error {

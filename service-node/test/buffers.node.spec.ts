@@ -180,7 +180,7 @@ describe('the buffers of a node', () => {
     stopReading()
     socket.write(webSocketHeader(0x82, 8 * 2 ** 20 + 1))
     const tooBig = Buffer.of(0x88, 2, 1009 >> 8, 1009 & 0xff)
-    for (let data = Buffer.alloc(0); !data.includes(tooBig); ) {
+    for (let data = Buffer.alloc(0); !data.includes(tooBig);) {
       ;[data] = await once(socket.resume(), 'data')
     }
   })

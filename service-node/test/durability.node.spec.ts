@@ -58,7 +58,7 @@ describe('durability', () => {
     expect(acknowledged).to.have.length.within(60, 70)
     const again = await resources.node({ database: file })
     const hashes: string[] = []
-    for (let cursor: Uint8Array<ArrayBuffer> | undefined; ; ) {
+    for (let cursor: Uint8Array<ArrayBuffer> | undefined; ;) {
       const page = await query(client, again.multiaddrs[0], {
         paginationLimit: 100n,
         paginationCursor: cursor

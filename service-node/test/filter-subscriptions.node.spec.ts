@@ -37,7 +37,7 @@ describe('FilterSubscriptions', () => {
       const peer = { toString: () => `peer-${index}` } as PeerId
       const read = async (stream: Stream): Promise<void> => {
         streams++
-        for (const frames = lpStream(stream); ; ) {
+        for (const frames = lpStream(stream); ;) {
           const { message } = decodeMessagePush((await frames.read()).subarray())
           texts.push(new TextDecoder().decode(decodeWakuMessage(message).payload))
         }

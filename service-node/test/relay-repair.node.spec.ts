@@ -134,7 +134,7 @@ describe('relay between two nodes [slow]', () => {
     let received = 0
     let isGreeted = false
     await peer.libp2p.handle(RELAY_PROTOCOL, async (stream) => {
-      for (const frames = lpStream(stream); ; ) {
+      for (const frames = lpStream(stream); ;) {
         const { messages } = RPC.decode(await frames.read())
         isGreeted = true
         received += messages.length
@@ -221,7 +221,7 @@ describe('relay between two nodes [slow]', () => {
     const peer = await resources.client()
     let greetings = 0
     await peer.libp2p.handle(RELAY_PROTOCOL, async (stream) => {
-      for (const frames = lpStream(stream); ; ) {
+      for (const frames = lpStream(stream); ;) {
         const { subscriptions } = RPC.decode(await frames.read())
         greetings += subscriptions.filter(
           ({ topic, subscribe }) => subscribe && topic === TOPIC

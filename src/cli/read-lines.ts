@@ -27,7 +27,7 @@ export async function* readLines(
   let length = 0
   let number = 1
   for await (const chunk of withLastEnd(input)) {
-    for (let start = 0; start < chunk.length; ) {
+    for (let start = 0; start < chunk.length;) {
       const found = chunk.indexOf(LF, start)
       const end = found === -1 ? chunk.length : found
       if (length <= maxBytes) {

@@ -77,7 +77,7 @@ export class Reconnector {
   async run(signal: AbortSignal): Promise<never> {
     const { peers } = this.#options
     let unstable = 0
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const { waking } = this.#pauses
       try {
         await this.#connect(signal, waking)

@@ -186,7 +186,7 @@ export async function runConversation(seed: number, messages: number): Promise<C
 
 /** Waits until every message is sent, as long as their number goes down. */
 async function sendAll(writers: readonly Writer[]): Promise<void> {
-  for (let unsent = Infinity; unsent > 0; ) {
+  for (let unsent = Infinity; unsent > 0;) {
     const before = unsent
     await waitFor(`fewer than ${before} unsent messages`, async () => {
       await delay(POLL_MS)

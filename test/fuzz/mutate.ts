@@ -34,7 +34,7 @@ export function mutate(random: Random, bytes: Bytes, other: Bytes): Bytes {
 export function split(random: Random, bytes: Bytes): Bytes[] {
   const chunks: Bytes[] = []
   const most = random.pick([1, 3, 50, 5000])
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = Math.max(at + 1 + random.int(most), at + Math.floor(bytes.length / 200))
     chunks.push(bytes.slice(at, end))
     at = end
@@ -140,7 +140,7 @@ function tagOf(bytes: Bytes, at: number): Bytes {
 /** Reads the fields of a protobuf message up to the first invalid one. */
 function readFields(bytes: Bytes): Field[] {
   const fields: Field[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const tag = readVarint(bytes, at)
     const wireType = tag.value % 8
     const value = readVarint(bytes, tag.end)

@@ -34,7 +34,7 @@ export function sideBySide(timeoutMs: number) {
 /** Spreads the handshakes. If they pile up on a busy machine, they run into libp2p's time limits. */
 async function untilCalm(): Promise<void> {
   const endMs = performance.now() + 3000
-  for (let isBusy = true; isBusy && performance.now() < endMs; ) {
+  for (let isBusy = true; isBusy && performance.now() < endMs;) {
     const before = performance.eventLoopUtilization()
     await new Promise((resolve) => setTimeout(resolve, 200))
     isBusy = performance.eventLoopUtilization(before).utilization > 0.7

@@ -215,7 +215,7 @@ class Flow {
   /** Removes the next segment. Joins small writes and splits large ones, as TCP does. */
   take(): Segment | undefined {
     const parts: Buffer[] = []
-    for (let room = SEGMENT_BYTES; room > 0; ) {
+    for (let room = SEGMENT_BYTES; room > 0;) {
       const [next] = this.#waiting
       if (next === undefined || typeof next === 'string') {
         break

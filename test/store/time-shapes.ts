@@ -14,7 +14,7 @@ const PUSHES =
 
 /** Generates the same random numbers every time. */
 function* random(seed = 1): Generator<number, never> {
-  for (let state = seed; ; ) {
+  for (let state = seed; ;) {
     state = (state * 1_103_515_245 + 12_345) % 2 ** 31
     yield state / 2 ** 31
   }

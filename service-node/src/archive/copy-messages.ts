@@ -80,7 +80,7 @@ async function copy(
   const deleted = await copyRemovals(source, target)
   const progress = { total, done: 0, added: 0, removed: 0, deleted }
   onProgress({ ...progress })
-  for (let after: Key | undefined = BEFORE_ALL; after !== undefined; ) {
+  for (let after: Key | undefined = BEFORE_ALL; after !== undefined;) {
     const start: Key = after
     const keys = await reading(() => source.readKeys(start, BATCH_KEYS))
     const absent = await writing(() => findMissing(target, keys))

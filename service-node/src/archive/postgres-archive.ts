@@ -260,7 +260,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   async #deleteUntil(timestamp: bigint, hash: Uint8Array, limit: keyof Retention): Promise<void> {
     const sql = `DELETE FROM messages WHERE ctid = ANY(ARRAY(
       SELECT ctid FROM messages WHERE (timestamp, hash) <= ($1, $2) ORDER BY timestamp, hash LIMIT ${MAX_DELETED}))`
-    for (let isDone = false; !isDone && !this.#closed.signal.aborted; ) {
+    for (let isDone = false; !isDone && !this.#closed.signal.aborted;) {
       const { rowCount } = await this.#database.query(sql, [timestamp, Buffer.from(hash)])
       if (rowCount) {
         this.#init.onDeleted?.(limit)

@@ -118,7 +118,7 @@ export class PostgresSpace {
     }
     const isOver = ({ count, bytes }: Usage): boolean =>
       count > maxCount || (bytes > this.budget && count > 1)
-    for (let isStuck = false; isOver(usage) && !isStuck && !signal.aborted; ) {
+    for (let isStuck = false; isOver(usage) && !isStuck && !signal.aborted;) {
       const known: Usage = usage
       // Another node may have deleted by the time that this one has its turn.
       usage = await this.#database.transact(async (client) => {

@@ -113,7 +113,7 @@ export class PostgresTombstones {
 
   /** Deletes the tombstones before a time. */
   async forget(before: bigint, signal: AbortSignal): Promise<void> {
-    for (let isDone = false; !isDone && !signal.aborted; ) {
+    for (let isDone = false; !isDone && !signal.aborted;) {
       isDone = (await query(this.#database, FORGET, [encodeTime(before)])).length < MAX_DELETED
     }
   }

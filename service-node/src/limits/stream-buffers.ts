@@ -109,7 +109,7 @@ export class StreamBuffers {
 
   #findFrames(chunk: Uint8Array): void {
     const frame = this.#frame
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       if (frame.missingBytes > 0) {
         const bytes = Math.min(frame.missingBytes, chunk.length - offset)
         frame.missingBytes -= bytes

@@ -56,7 +56,7 @@ export class Reconnector {
     const { logger, now } = this.#init
     let warnedAt: bigint | undefined
     const maxMs = findPeerId(address) === undefined ? MAX_BACKOFF_WITHOUT_ID_MS : MAX_BACKOFF_MS
-    for (let failures = 0, selfDials = 0; !signal.aborted && selfDials < MAX_SELF_DIALS; ) {
+    for (let failures = 0, selfDials = 0; !signal.aborted && selfDials < MAX_SELF_DIALS;) {
       const startedAtMs = performance.now()
       try {
         const { disconnected } = await this.#init.connect(address, signal)

@@ -188,7 +188,7 @@ export class Resender {
   }
 
   #sendPortion({ old, portionBytes }: Receiver, stream: Stream): void {
-    for (let bytes = 0; bytes < portionBytes && old.length > 0; ) {
+    for (let bytes = 0; bytes < portionBytes && old.length > 0;) {
       const entry = old.pop()
       if (entry !== undefined && this.#now() - entry.at <= MAX_QUEUED_AGE) {
         this.#send(entry, stream)

@@ -53,7 +53,7 @@ export async function runOutage(resources: Resources, plan: Plan) {
   }
 
   async function pushFor(ms: number, sides: (typeof dialer)[]): Promise<void> {
-    for (const endMs = performance.now() + ms; performance.now() < endMs - 500; ) {
+    for (const endMs = performance.now() + ms; performance.now() < endMs - 500;) {
       await Promise.all([...sides.map((side) => side.sayNext()), sleep(1000)])
     }
   }

@@ -59,7 +59,7 @@ export class SimulatedTime {
   }
 
   async #settle(): Promise<void> {
-    for (let turns = 0, last = -1; turns < QUIET_TURNS; ) {
+    for (let turns = 0, last = -1; turns < QUIET_TURNS;) {
       await nextTurn()
       const { total, isUnderWay } = this.#count()
       turns = isUnderWay || total !== last ? 0 : turns + 1

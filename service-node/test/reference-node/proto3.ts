@@ -9,7 +9,7 @@ const DELIMITED = 2
 /** Removes the fields that have their default value from an encoded message, since proto3 encoders do not write them. */
 export function omitDefaults(bytes: Uint8Array, nested: Nested = {}): Uint8Array<ArrayBuffer> {
   const kept: Uint8Array[] = []
-  for (let end = 0; end < bytes.length; ) {
+  for (let end = 0; end < bytes.length;) {
     const start = end
     const [tag, tagEnd] = readVarint(bytes, start)
     const [value, valueEnd] = readVarint(bytes, tagEnd)

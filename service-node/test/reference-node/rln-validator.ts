@@ -3,12 +3,7 @@ import type { WakuMessage } from 'waku-light/message'
 
 /** The causes as the reference node's metrics name them. On the wire they all look the same. */
 export type Verdict =
-  | 'valid'
-  | 'invalid_timestamp'
-  | 'timestamp_mismatch'
-  | 'invalid_root'
-  | 'invalid_proof'
-  | 'spam'
+  'valid' | 'invalid_timestamp' | 'timestamp_mismatch' | 'invalid_root' | 'invalid_proof' | 'spam'
 
 /** A real verifier. Takes proof, root, epoch, y, nullifier, identifier and signal, in hex. */
 export type Verify = (values: readonly (string | undefined)[]) => Promise<boolean>

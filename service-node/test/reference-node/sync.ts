@@ -38,7 +38,7 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
     const session = new ReferenceSession(entries, node.pubsubTopics)
     const process = (payload: Uint8Array): ReferenceStep =>
       session.process(skipOlder(payload, oldest, offered))
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       const { reply, toSend, end } = answer(node, process, (await frames.read()).subarray())
       if (reply !== undefined) {
         await frames.write(reply)
@@ -51,7 +51,7 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
   await libp2p.handle(TRANSFER_PROTOCOL, async (stream) => {
     const frames = lpStream(stream)
     try {
-      for (let unrequested = 0; unrequested < MAX_UNREQUESTED; ) {
+      for (let unrequested = 0; unrequested < MAX_UNREQUESTED;) {
         const { message, pubsubTopic } = decodeTransfer(
           (await frames.read()).subarray(),
           transferLimit(node)

@@ -251,7 +251,7 @@ function readItems(
   const count = reader.count(maxItems, 'items', itemsBefore)
   reader.expect(count * (HASH_BYTES + 1))
   const items: SyncId[] = []
-  for (let timestamp = 0n; items.length < count; ) {
+  for (let timestamp = 0n; items.length < count;) {
     timestamp = reader.time(timestamp)
     items.push({ timestamp, hash: reader.hash() })
   }

@@ -35,7 +35,7 @@ export async function readArrivals(
   fresh: readonly FreshReceipt[] = []
 ): Promise<Arrival[]> {
   const arrivals: Arrival[] = []
-  for (let afterSeq = after; arrivals.length === 0; ) {
+  for (let afterSeq = after; arrivals.length === 0;) {
     const query = { contentTopic, afterSeq, limit: afterSeq > after ? MAX_BATCH_MESSAGES : limit }
     const next = fresh
       .filter(({ seq }) => seq > afterSeq)

@@ -65,7 +65,7 @@ async function removeBefore(
     const rewritten: Chunk[] = []
     let removed = 0 // Counting the store before and after takes longer.
     let coveredFrom = start
-    for (let lower = toTimeKey(MIN_TIME); compareBytes(lower, key) < 0; ) {
+    for (let lower = toTimeKey(MIN_TIME); compareBytes(lower, key) < 0;) {
       const range = IDBKeyRange.bound(lower, key, removed > 0, true)
       const chunks = await resultOf<Chunk[]>(store.getAll(range, MAX_READ_CHUNKS))
       for (const chunk of chunks) {

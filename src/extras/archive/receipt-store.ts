@@ -104,7 +104,7 @@ export async function readReceipts(
   const found: Receipt[] = []
   const upper = [contentTopic ?? [], Infinity] // An array sorts after every text.
   const count = Math.min(Math.ceil(limit / PAGE_RECEIPTS) + 1, MAX_READ_PAGES)
-  for (let next = { contentTopic: contentTopic ?? '', seq: afterSeq + 1 }; ; ) {
+  for (let next = { contentTopic: contentTopic ?? '', seq: afterSeq + 1 }; ;) {
     const range = IDBKeyRange.bound(toPageKey(next), upper)
     const pages = await resultOf<Page[]>(storeOf(database, 'receipts').getAll(range, count))
     found.push(...pages.flatMap((page) => page.receipts).filter(({ seq }) => seq > afterSeq))

@@ -37,7 +37,7 @@ export async function upgradeSchema(
 
 /** Before version 4, a chunk could have messages of several topics. */
 async function splitByTopic(store: IDBObjectStore): Promise<void> {
-  for (let range: IDBKeyRange | undefined; ; ) {
+  for (let range: IDBKeyRange | undefined; ;) {
     const chunks = await resultOf<Chunk[]>(store.getAll(range, MAX_READ_CHUNKS))
     const last = chunks.at(-1)
     if (last === undefined) {

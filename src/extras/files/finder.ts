@@ -52,7 +52,7 @@ export class Finder {
   async find(parts: readonly Part[], ask: Ask): Promise<Search> {
     const missing = new Set(parts)
     const lacking = new Set<string>()
-    for (let failures = 0; missing.size > 0; ) {
+    for (let failures = 0; missing.size > 0;) {
       const peerId = lacking.size === 0 && failures === 0 ? this.#peerId : undefined
       try {
         if (!(await this.#askNext(missing, lacking, peerId, ask))) {

@@ -100,7 +100,7 @@ export class Uploader {
       losses: 0
     }))
     let limit = proof ? 1 : TRIAL_PARTS
-    for (let listLosses = 0; ; ) {
+    for (let listLosses = 0; ;) {
       // The list follows the last part without waiting for its answer. It is outdated if a part has to be sent again.
       const stamped = Promise.withResolvers<void>()
       const sending = this.#sendAll(content, true, limit, stamped.resolve)
@@ -199,7 +199,7 @@ export class Uploader {
       }
     }
     let wasRefused = false
-    for (let failures = 0; blob.size <= this.#partBytes; ) {
+    for (let failures = 0; blob.size <= this.#partBytes;) {
       const maxAttempts: 1 | undefined = this.#isQuick || wasRefused ? undefined : 1
       const result: PushResult = await lightPush.push(
         { contentTopic: this.#contentTopic, payload },

@@ -58,7 +58,7 @@ export async function requestBroadcastLock<T>(
         return await withSignals([changed.signal], () => callback(name))
       }
       changed = new AbortController()
-      for (missed = 0; missed < MAX_MISSED && !changed.signal.aborted; ) {
+      for (missed = 0; missed < MAX_MISSED && !changed.signal.aborted;) {
         missed++
         tabs.postMessage('ping')
         await pauses.wait(PING_INTERVAL_MS, changed.signal, signal)

@@ -51,7 +51,7 @@ function encodeQuery(name: string): Uint8Array {
 async function readBody({ body }: Response): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
-  for (const reader = body?.getReader(); reader !== undefined; ) {
+  for (const reader = body?.getReader(); reader !== undefined;) {
     const { value } = await reader.read()
     if (value === undefined) {
       break
@@ -103,7 +103,7 @@ function decodeAnswer(bytes: Uint8Array): readonly string[] {
 
 /** Returns where a domain name ends: after an empty label, or after a pointer to the rest of the name. */
 function findNameEnd(view: DataView, position: number): number {
-  for (let end = position; ; ) {
+  for (let end = position; ;) {
     const length = view.getUint8(end)
     if (length === 0) {
       return end + 1
@@ -118,7 +118,7 @@ function findNameEnd(view: DataView, position: number): number {
 /** Joins the strings of a TXT record, each prefixed with its length. */
 function decodeTxt(data: Uint8Array): string {
   let text = ''
-  for (let position = 0; position < data.length; ) {
+  for (let position = 0; position < data.length;) {
     const end = position + 1 + (data[position] ?? 0)
     text += toText(data.subarray(position + 1, end), 'ascii')
     position = end

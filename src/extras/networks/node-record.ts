@@ -62,7 +62,7 @@ function readVerifiedEntries(text: string): Map<string, Uint8Array> {
     throw new InvalidMessageError('the node record is malformed')
   }
   const items: Item[] = []
-  for (let position = all.start; position < all.end; ) {
+  for (let position = all.start; position < all.end;) {
     const item = readItem(record, position)
     items.push(item)
     position = item.end
@@ -171,7 +171,7 @@ function encodeListHeader(length: number): Uint8Array {
 /** Decodes `multiaddrs`, each prefixed with a two-byte length. Skips addresses that name a peer, because they are relayed. */
 function decodeMultiaddrs(bytes: Uint8Array = new Uint8Array()): readonly string[] {
   const addresses: string[] = []
-  for (let position = 0; position + 2 < bytes.length; ) {
+  for (let position = 0; position + 2 < bytes.length;) {
     const start = position + 2
     position = start + readUint16(bytes, position)
     try {

@@ -141,7 +141,7 @@ export class TopicGroup {
 
   async #followLatest(signal: AbortSignal, gather?: () => Promise<void>): Promise<never> {
     const { intervalMs, pollIntervalMs } = this.#context.settings
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       await gather?.()
       const { waking } = this.#latest
       let pauseMs: number
@@ -170,7 +170,7 @@ export class TopicGroup {
     let { waking } = this.#older
     let settleAtMs = -Infinity
     let repeatAtMs = monotonicNow() + REPEAT_MS
-    for (let retries = 0; ; ) {
+    for (let retries = 0; ;) {
       const isWoken = await this.#older.wait(Math.min(RETRY_MS, settleMs), waking, signal)
       waking = this.#older.waking
       const scopes = [...this.topics].filter(({ isBehind }) => !isBehind).map(({ scope }) => scope)

@@ -171,7 +171,7 @@ export class IncomingMessages {
     const { link } = this.#init
     const waiting = new Deadline([signal])
     const run = async (): Promise<void> => {
-      for (let isIdle = false; !isIdle; ) {
+      for (let isIdle = false; !isIdle;) {
         const { waking } = this.#pauses
         await this.untilStored(signal)
         const movedAtMs = waiting.movedAtMs(Infinity)

@@ -207,7 +207,7 @@ async function exchangePayloads(
   let toSend: readonly SyncId[] = []
   let toFetch: readonly SyncId[] = []
   let rounds = 0
-  for (let payload = firstPayload; payload !== undefined; ) {
+  for (let payload = firstPayload; payload !== undefined;) {
     const step = session.process(payload)
     emit({ type: 'sync:round', detail: { peerId, rounds: ++rounds } })
     toSend = [...toSend, ...step.toSend]

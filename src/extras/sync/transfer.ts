@@ -110,7 +110,7 @@ export async function receiveMessages(
   }
   findSessions()
   let rejectedCount = 0
-  for (let frame = await frames.read(signal); frame !== undefined; ) {
+  for (let frame = await frames.read(signal); frame !== undefined;) {
     const found = findSessions()
     try {
       for (let count = 0; frame !== undefined; count++) {

@@ -31,8 +31,7 @@ export interface SpreadOptions extends Pick<PushOptions, 'onProgress'> {
 
 /** A published message: as the push has encoded it, or as an outbox has saved it. */
 export type PublishedMessage =
-  | SendableMessage
-  | (Omit<SendableMessage, 'bytes'> & { readonly saved: WakuMessage })
+  SendableMessage | (Omit<SendableMessage, 'bytes'> & { readonly saved: WakuMessage })
 
 /** {@link spread}, for the nodes of one client. */
 export type Spread = (

@@ -30,7 +30,7 @@ export interface PageRequest<T> extends FeedSettings<T> {
  */
 export async function readPage<T>(request: PageRequest<T>): Promise<ListPage<T>> {
   const { store, place, running, onError } = request
-  for (let failures = 0, { isPatient } = request; ; ) {
+  for (let failures = 0, { isPatient } = request; ;) {
     try {
       const missing: MissingNode[] = []
       const page = await askPage({ ...request, isPatient }, missing)

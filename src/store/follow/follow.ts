@@ -211,7 +211,7 @@ async function* run(init: FollowInit, start: StartingPoint): Delivery {
 
   let subscription: Promise<void> | undefined
   try {
-    for (let kind: QueryKind = 'whole'; ; ) {
+    for (let kind: QueryKind = 'whole'; ;) {
       call.throwIfAborted()
       try {
         if (feed?.isLive === false) {

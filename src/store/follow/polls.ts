@@ -76,7 +76,7 @@ export class Polls {
   async *#readWhole(from: bigint): Delivery<Completeness> {
     const { window } = this.#init
     const beganAtMs = monotonicNow()
-    for (let lastMs = Infinity, isGaining = this.#wasSlow; isGaining && window.horizon > from; ) {
+    for (let lastMs = Infinity, isGaining = this.#wasSlow; isGaining && window.horizon > from;) {
       const [until, stepAtMs] = [window.horizon, monotonicNow()]
       yield* this.#check(from, until)
       from = until

@@ -117,7 +117,7 @@ describe('openChannel', () => {
     let timers = 0
     const decode = () => {
       setTimeout(() => timers++)
-      for (const endMs = performance.now() + 20; performance.now() < endMs; ) {}
+      for (const endMs = performance.now() + 20; performance.now() < endMs;) {}
       return { data: `${timers}` }
     }
     const bob = await open(topic, { codec: { ...text(), decode } })

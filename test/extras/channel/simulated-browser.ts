@@ -164,7 +164,7 @@ export class Tab {
       return await this.wait(operation)
     }
     async function* walk<T>(all: AsyncGenerator<T>): AsyncGenerator<T> {
-      for (let batch: T[] | undefined; batch?.length !== 0; ) {
+      for (let batch: T[] | undefined; batch?.length !== 0;) {
         batch = await wait(() => take(all, BATCH))
         yield* batch
       }

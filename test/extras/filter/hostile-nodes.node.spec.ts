@@ -273,7 +273,7 @@ function openPushStream(connection: Connection): Promise<Stream> {
 
 /** Keeps the thread busy, as a slow listener does. */
 function block(ms: number): void {
-  for (const end = performance.now() + ms; performance.now() < end; ) {
+  for (const end = performance.now() + ms; performance.now() < end;) {
     // busy
   }
 }

@@ -160,7 +160,7 @@ describe('the follower', () => {
     expect(await world.archive.count()).to.be.within(200, 600)
     expect(await world.texts()).to.include.members(['1', '200'])
     expect(follower.stateOf(ROOM)?.completeSince).to.not.equal(0n)
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       hasMore = await follower.loadOlder(ROOM, 100, stop.signal)
     }
     expect(await world.archive.count()).to.equal(2_000)

@@ -107,7 +107,7 @@ export class Nodes {
       listsBroken: boolean
     ): AsyncGenerator<{ messages: StoredMessage[]; completeness: 'more' | 'complete' }> {
       const isForward = direction !== 'backward'
-      for (let last: StoredMessage | undefined; ; ) {
+      for (let last: StoredMessage | undefined; ;) {
         const rows = (await request(peerId))
           .filter(({ isBroken }) => listsBroken || !isBroken)
           .map(({ message }) => message)

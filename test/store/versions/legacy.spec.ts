@@ -169,7 +169,7 @@ describe('STORE_BETA4 [ST-8]', () => {
     for (const direction of ['forward', 'backward'] as const) {
       const texts: string[] = []
       let position: string | undefined
-      for (let completeness = 'more'; completeness === 'more'; ) {
+      for (let completeness = 'more'; completeness === 'more';) {
         for await (const page of client.queryPages(criteria, {
           position,
           direction,

@@ -70,7 +70,7 @@ export class Backlog {
   /** Adds what has arrived since the last call. */
   async scan(): Promise<void> {
     const { contentTopic } = this.#saved
-    for (const last = await this.#archive.lastSeq(contentTopic); this.#scanned < last; ) {
+    for (const last = await this.#archive.lastSeq(contentTopic); this.#scanned < last;) {
       const query = { contentTopic, afterSeq: this.#scanned, limit: SCAN_RECEIPTS }
       const receipts = await this.#archive.receipts(query)
       for (const { seq, timestamp } of receipts[0] ? receipts : [{ seq: last, timestamp: 0n }]) {

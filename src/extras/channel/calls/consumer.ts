@@ -145,7 +145,7 @@ async function run<T>(
 
   await save()
   tabs.emit({ type: 'needs' })
-  for (let before = await findHold(); ; ) {
+  for (let before = await findHold(); ;) {
     const { arrival: known } = feed
     const { state } = tabs
     await backlog.scan()
@@ -200,7 +200,7 @@ async function load<T>(
       topic.contentTopic,
       (one) => isKept(one) || one.isRemoved
     )
-    for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil); ) {
+    for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil);) {
       removedUntil--
     }
     await oweSince(context, later(fetchSince, skipBefore))

@@ -104,7 +104,7 @@ async function whileUnused(
     )
   const endMs = monotonicNow() + PATIENCE_MS
   try {
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       await users.emit({ type: 'forget', ...target })
       await delay(POLL_MS)
       if (!(await isUsed())) {

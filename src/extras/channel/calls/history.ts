@@ -272,7 +272,7 @@ export class History<T> {
         async (turn) => this.#isLacking && (await tabs.call(call, turn.signal)),
         ended
       )
-    for (let hasMore: unknown = true; hasMore === true && this.error === undefined; ) {
+    for (let hasMore: unknown = true; hasMore === true && this.error === undefined;) {
       hasMore = await this.#repeat(load, signal, patienceMs)
     }
   }

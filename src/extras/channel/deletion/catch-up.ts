@@ -64,7 +64,7 @@ async function moveMark<T>(
   const named = Number((mustRead && (await archive.getMark(OBEYED_WITH_SHORT_NAMES + scope))) ?? 0)
   const isDue = (one: Arrival): boolean =>
     isOnTopic(topic, one) && (one.arrival > named || one.receipt.names !== undefined)
-  for (let after = await readMark(parts, reviewer); after < last; ) {
+  for (let after = await readMark(parts, reviewer); after < last;) {
     const arrivals = mustRead ? await readArrivals(archive, topic.contentTopic, after) : []
     for (const message of arrivals.filter(isDue)) {
       signal.throwIfAborted()

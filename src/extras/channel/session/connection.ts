@@ -279,7 +279,7 @@ export class Connection implements LeaderWork {
     const { connector } = this
     const { refusals } = connector
     const access = toAccess('query', topic)
-    for (let hasWaited = false; ; ) {
+    for (let hasWaited = false; ;) {
       const follower = await this.#waitForFollower(topic, signal)
       const isReplaced = (): boolean => !this.#clients || follower !== this.#following.follower
       try {

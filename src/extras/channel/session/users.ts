@@ -70,7 +70,7 @@ export function reachTabs(name: string, locks: TabLocks | undefined): Users {
         await delay(POLL_MS, signal)
         return !isHeard && !held.some((lock) => lock.name === scope || topics.isLock(lock.name))
       }
-      for (let isOver = false; !isOver; ) {
+      for (let isOver = false; !isOver;) {
         isOver = await Promise.race([answered, isUnled()])
       }
     },

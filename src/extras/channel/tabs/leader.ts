@@ -77,7 +77,7 @@ async function detectFrozenLeader(
   const maxMissed = (): number =>
     (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED) +
     Math.min(Math.floor((2 * storageMs()) / ANSWER_TIMEOUT_MS), MAX_EXTRA_MISSED)
-  for (let missed = 0; missed < maxMissed(); ) {
+  for (let missed = 0; missed < maxMissed();) {
     const before = answers()
     ping()
     await delay(ANSWER_TIMEOUT_MS, signal)

@@ -191,7 +191,7 @@ export class Feed<T> {
       : [this.#fresh.at(-1)?.seq]
     let isWhole = true
     this.recount.start()
-    for (let after = this.arrival; after < last; ) {
+    for (let after = this.arrival; after < last;) {
       const arrivals = await readArrivals(
         archive,
         topic.contentTopic,

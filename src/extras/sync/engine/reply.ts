@@ -239,7 +239,7 @@ function* compareByTime(
 ): Generator<TimeComparison, void, undefined> {
   const next = (): SyncId => (ours.next().value as SyncId | undefined) ?? END
   let our = next()
-  for (let index = 0; ; ) {
+  for (let index = 0; ;) {
     let their = theirs[index] ?? END
     const { timestamp } = compareSyncIds(our, their) < 0 ? our : their
     if (timestamp === END.timestamp) {

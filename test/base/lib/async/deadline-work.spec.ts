@@ -48,7 +48,7 @@ describe('a deadline', () => {
 
   it('is not held off by refused requests that overlap', async () => {
     const lane = async ({ signal }: Deadline, startMs: number) => {
-      for (await delay(startMs); ; ) {
+      for (await delay(startMs); ;) {
         await request(signal, 8, 'allow', false)
       }
     }
