@@ -45,7 +45,8 @@ function repair(given: unknown, convert: Convert, path: string): unknown {
   }
   const isName = typeof given === 'string' && /^[a-z_]\w*$/i.test(given)
   if (!isName && !/number|boolean|bigint/.test(typeof given)) {
-    return given
+    // protobufjs writes half an emoji as invalid UTF-8, which version 8 refuses to read.
+    return typeof given === 'string' ? given.replace(/\p{Surrogate}/gu, '\ufffd') : given
   }
   const converted = attempt(convert, given)
   const isFloat = typeof given === 'bigint' && converted === Number(given)

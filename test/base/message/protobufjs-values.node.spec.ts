@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import protobufjs from 'protobufjs'
+import protobufjs7 from 'protobufjs7'
 import { type Codec, protobuf } from 'waku-light'
 import { readRecipe, run } from '../../samples/recipes.ts'
 
-const { root } = protobufjs.parse(
-  `syntax = "proto3";
+const SCHEMA = `syntax = "proto3";
   package google.protobuf;
   enum Colour { NONE = 0; RED = 1; }
   message Any { string type_url = 1; bytes value = 2; }
@@ -16,12 +16,14 @@ const { root } = protobufjs.parse(
     map<string, All> named = 14; optional int64 maybe = 15; Any any = 16;
     map<string, Colour> tints = 17; map<int64, string> numbered = 18; map<string, int32> counts = 19; map<int32, bool> flags = 22;
     oneof choice { string first = 20; string second = 21; }
-  }`,
-  { keepCase: true }
-)
-const All = root.lookupType('All')
-// Like the class that pbjs generates, the constructor of a type does not list its fields.
-const TYPES = { 'built at run time': All, generated: All.ctor as unknown as protobufjs.Type }
+  }`
+const LIBRARIES = { 7: protobufjs7 as unknown as typeof protobufjs, 8: protobufjs }
+const TYPES = Object.entries(LIBRARIES).flatMap(([version, { parse, util }]) => {
+  const All = parse(SCHEMA, { keepCase: true }).root.lookupType('All')
+  // Like the class that pbjs generates, the constructor of a type does not list its fields.
+  const types = { 'built at run time': All, generated: All.ctor as unknown as protobufjs.Type }
+  return Object.entries(types).map(([name, type]) => ({ version, name, type, All, util }))
+})
 const BIG = 2n ** 63n + 1n
 const date = new Date(1_700_000_000_000)
 
@@ -31,20 +33,20 @@ class Own {
   }
 }
 
-const PLACES: readonly ((fields: object) => object)[] = [
-  (fields) => fields,
-  (fields) => ({ child: { named: { key: Object.freeze(fields) } } }),
-  (fields) => All.create({ child: All.create(fields) }),
-  (fields) => new Own({ child: new Own(fields) })
-]
-
 const encode = async (codec: Codec<unknown, object>, data: object) => [
   ...(await codec.encode(data)).payload
 ]
-const bytesOf = (data: object) => [...All.encode(data).finish()]
 
-for (const [name, type] of Object.entries(TYPES)) {
-  describe(`protobuf with a type of protobufjs that is ${name}`, () => {
+for (const { version, name, type, All, util } of TYPES) {
+  const PLACES: readonly ((fields: object) => object)[] = [
+    (fields) => fields,
+    (fields) => ({ child: { named: { key: Object.freeze(fields) } } }),
+    (fields) => All.create({ child: All.create(fields) }),
+    (fields) => new Own({ child: new Own(fields) })
+  ]
+  const bytesOf = (data: object) => [...All.encode(data).finish()]
+
+  describe(`protobuf with a type of protobufjs ${version} that is ${name}`, () => {
     const codec = protobuf<unknown, object>(type)
 
     it('sends what `fromObject` can convert, at any depth', async () => {
@@ -52,7 +54,7 @@ for (const [name, type] of Object.entries(TYPES)) {
         [{ big: BIG }, { big: String(BIG) }],
         [
           { signed: -5n, maybe: 7n, real: 3n, flag: 0n },
-          { signed: -5, maybe: 7, real: 3, flag: false }
+          { signed: -5, maybe: 7, real: 3, flag: 0 }
         ],
         [
           { bigs: [1n, 2, '3'], reals: Float32Array.of(1.5) },
@@ -64,6 +66,7 @@ for (const [name, type] of Object.entries(TYPES)) {
           { colour: 1, colours: [1, 9, 8] }
         ],
         [{ text: 5 }, { text: '5' }],
+        [{ text: 'cut \ud83d' }, { text: 'cut \ufffd' }],
         [
           { any: { '@type': 'a/google.protobuf.All', big: 1n, raw: Uint8Array.of(1) } },
           { any: { type_url: 'a/google.protobuf.All', value: [8, 1, 0x3a, 1, 1] } }
@@ -90,22 +93,22 @@ for (const [name, type] of Object.entries(TYPES)) {
 
     it('sends a bigint in a bundle without the package long', async () => {
       const expected = bytesOf({ big: String(BIG), bigs: [String(BIG)], maybe: -1 })
-      const { Long } = protobufjs.util
-      Object.assign(protobufjs.util, { Long: undefined })
+      const { Long } = util
+      Object.assign(util, { Long: undefined })
       try {
         expect(await encode(codec, { big: BIG, bigs: [BIG], maybe: -1n })).to.deep.equal(expected)
       } finally {
-        Object.assign(protobufjs.util, { Long })
+        Object.assign(util, { Long })
       }
     })
 
     it('keeps the bytes of all that `encode` gets right', async () => {
       for (const given of [
         { big: '18', small: '-3', real: '1.5', colour: '1', colours: [7], raw: 'AQI=' },
-        { big: new protobufjs.util.Long(9, 1, true), signed: { low: 1, high: 1 }, colour: 9 },
+        { big: new util.Long(9, 1, true), signed: { low: 1, high: 1 }, colour: 9 },
         { real: date, flag: 1, text: '', small: 0, child: null, raw: Uint8Array.of(1, 2) },
         { reals: Float32Array.of(1, 2), bigs: Uint8Array.of(3), raw: [1, 2] },
-        { unknown: undefined, reals: [0.1], real: NaN, big: 1e18, text: 'cut \ud83d', raw: '' },
+        { unknown: undefined, reals: [0.1], real: NaN, big: 1e18, text: '😀', raw: '' },
         { numbered: { 5: 'a', '-1': 'b' }, counts: { low: 1, high: 2 }, first: 'a' },
         All.decode(All.encode({ big: 1, child: { text: 'a' } }).finish()),
         { raw: '-_--AQID', child: { raw: 'AQID\n', child: { raw: 'ab_c' } }, bigs: false }
@@ -143,7 +146,8 @@ for (const [name, type] of Object.entries(TYPES)) {
           { flag: date },
           { small: '' },
           { flags: { 4294967297: true } },
-          { numbered: { abcdefgh: 'a' } },
+          // Version 8 takes eight characters for the hash that `decode` makes of a key.
+          { numbered: { [version === '7' ? 'abcdefgh' : 'abc']: 'a' } },
           { bigs: '12' }
         ]
       ]) {
