@@ -1,10 +1,10 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { MESSAGE_HASH_BYTES } from 'waku-light/internal'
 import { toHex } from 'waku-light/message'
 import { decodeWakuMessage } from 'waku-light/wire'
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey, ArchiveOrder } from '../archive/order.ts'
 import type { Page, PageQuery, PageRow } from '../archive/page-reader.ts'
+import { nextTurn } from '../next-turn.ts'
 import type { Refusal, RefusalReason } from './refusal.ts'
 
 /** The long searches of all clients. */

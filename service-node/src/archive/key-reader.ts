@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises'
 import { decodeWakuMessage } from 'waku-light/wire'
+import { nextTurn } from '../next-turn.ts'
 
 /** The hash, timestamp and topics of a message. */
 export interface MessageKey {
@@ -65,7 +65,7 @@ export class KeyReader {
         return
       }
       after = last
-      await setImmediate()
+      await nextTurn()
     }
   }
 }

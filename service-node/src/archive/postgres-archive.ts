@@ -1,5 +1,6 @@
-import { setTimeout as delay, setImmediate } from 'node:timers/promises'
+import { setTimeout as delay } from 'node:timers/promises'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { nextTurn } from '../next-turn.ts'
 import {
   type Archive,
   type ArchiveInit,
@@ -289,7 +290,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
 
   /** Commits until nothing is pending. */
   async #write(): Promise<void> {
-    await setImmediate()
+    await nextTurn()
     while (this.#pending.length > 0) {
       await this.#commit(this.#pending.splice(0, MAX_BATCH))
       if (this.#lastError === undefined) {

@@ -1,6 +1,6 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
-import { setImmediate } from 'node:timers'
 import { warnOnce } from '../input/text.ts'
+import { setImmediate } from '../next-turn.ts'
 import type { Archive, ArchiveInit, Marks, RemovalSummary, Retention } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'

@@ -1,9 +1,9 @@
 // libp2p limits some buffers of each connection, and none of them in total. This file reads them through its private members.
 
 import type { Socket } from 'node:net'
-import { setImmediate } from 'node:timers'
 import type { MessageStream, StreamMuxer } from '@libp2p/interface'
 import type { CreateMuxer } from 'waku-light'
+import { setImmediate } from '../next-turn.ts'
 import type { BufferBudget, BufferHolder } from './buffer-budget.ts'
 import { CHUNK_BYTES, type ChunkList, type Chunks, compact, weigh, weighRest } from './chunks.ts'
 import type { PageTurns } from './page-turns.ts'

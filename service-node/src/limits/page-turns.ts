@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers'
 import type { Stream } from '@libp2p/interface'
+import { setImmediate } from '../next-turn.ts'
 
 /** Room for one page of the store. */
 export interface Turn {

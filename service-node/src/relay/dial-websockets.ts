@@ -1,5 +1,4 @@
 import { once } from 'node:events'
-import { setImmediate } from 'node:timers'
 import type { Transport } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { ConnectionError } from 'waku-light/errors'
@@ -7,6 +6,7 @@ import { parseAddress } from 'waku-light/internal'
 // @libp2p/websockets listens with `ws` too. Unlike the WebSocket of Node.js, it says why a dial has failed.
 import { WebSocket } from 'ws'
 import { errorMessage } from '../errors.ts'
+import { setImmediate } from '../next-turn.ts'
 
 /** The private method with which @libp2p/websockets opens a socket. */
 interface WithConnect extends Transport {
