@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type BrowserContext, chromium } from 'playwright-core'
+import { type BrowserContext, type ConnectOverCDPTransport, chromium } from 'playwright-core'
 import { chromiumOptions } from './browsers.ts'
 import { waitFor } from './wait-for.ts'
 
@@ -13,7 +13,7 @@ export interface FreezableChromium {
 }
 
 /**
- * Starts a Chromium with a profile on disk, whose tabs `Page.setWebLifecycleState` can freeze. In a browser that Playwright launches,
+ * Starts a Chromium with a profile on disk, whose tabs `Page.setWebLifecycleState` can freeze. With Playwright's own connection,
  * that command does nothing, because every tab is made to look focused.
  */
 export async function startFreezableChromium(): Promise<FreezableChromium> {
@@ -36,10 +36,12 @@ export async function startFreezableChromium(): Promise<FreezableChromium> {
     { stdio: 'ignore' }
   )
   const exited = once(child, 'exit')
-  const [, port] = await waitFor('Chromium listens', async () =>
-    /^(\d+)\n/.exec(await readFile(join(profile, 'DevToolsActivePort'), 'utf8').catch(() => ''))
+  const [, port, path] = await waitFor('Chromium listens', async () =>
+    /^(\d+)\n(\S+)/.exec(
+      await readFile(join(profile, 'DevToolsActivePort'), 'utf8').catch(() => '')
+    )
   )
-  const browser = await chromium.connectOverCDP(`http://127.0.0.1:${port}`, {
+  const browser = await chromium.connectOverCDP(await connect(`ws://127.0.0.1:${port}${path}`), {
     noDefaults: true,
     timeout: 0
   })
@@ -53,4 +55,27 @@ export async function startFreezableChromium(): Promise<FreezableChromium> {
       await rm(profile, { recursive: true, maxRetries: 10 })
     }
   }
+}
+
+/** Connects to Chromium, and turns off the emulated focus with which Playwright starts the session of each tab. */
+async function connect(url: string): Promise<ConnectOverCDPTransport> {
+  const socket = new WebSocket(url)
+  await once(socket, 'open')
+  const started = new Set<string>()
+  const transport: ConnectOverCDPTransport = {
+    send(message: { method: string; sessionId: string; params: object }) {
+      if (
+        message.method === 'Emulation.setFocusEmulationEnabled' &&
+        !started.has(message.sessionId)
+      ) {
+        started.add(message.sessionId)
+        message.params = { enabled: false }
+      }
+      socket.send(JSON.stringify(message))
+    },
+    close: () => socket.close()
+  }
+  socket.onmessage = ({ data }) => transport.onmessage?.(JSON.parse(data))
+  socket.onclose = () => transport.onclose?.()
+  return transport
 }

@@ -26,6 +26,7 @@ for (const entry of ['waku-light/node', 'waku-light/node/mini']) {
         format: 'esm',
         write: false,
         metafile: true,
+        define: { localStorage: 'undefined' }, // libp2p's logger reads it, which makes Node.js warn.
         tsconfigRaw: {} // resolves waku-light to the built package, not to its sources
       })
     })

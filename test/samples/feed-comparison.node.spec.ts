@@ -84,8 +84,8 @@ describe('a feed that compares its posts with the nodes, in a browser [slow]', (
     await shows(texts(10, 30))
     await stopClocks()
     await call('connect', service.address)
-    // The list is then shorter than a page, so the feed reads the next one.
-    await shows(without(texts(0, 30), 'm15'))
+    // The list is then shorter than a page, so the feed reads one older post.
+    await shows(without(texts(9, 30), 'm15'))
     expect(await tab.evaluate('page.calls.page'), 'pages').to.equal(1)
   })
 

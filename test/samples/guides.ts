@@ -56,7 +56,10 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/your-data.md': [
     { shows: /earlier[^]*hello/ },
     { shows: /Ada[^]*hello/ },
-    { append: "show((await codec.encode({ nick: 'Ada', text: '' })).payload.length)", shows: /7/ },
+    {
+      append: "show((await codec.encode({ nick: 'Ada', text: 'hi' })).payload.length)",
+      shows: /9/
+    },
     {
       append:
         "show(await codec.decode(await codec.encode(new URL('https://a.example'))).data.host)",
