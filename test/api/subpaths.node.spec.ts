@@ -53,8 +53,11 @@ describe('exports map', () => {
   it('works with require() [slow]', () => {
     const code = `
       for (const subpath of Object.keys(require('waku-light/package.json').exports)) {
-        require('waku-light' + subpath.slice(1))
+        if (subpath !== './bundle') require('waku-light' + subpath.slice(1))
       }
+      // The bundle is built for pages, so libp2p's logger reads localStorage, which makes Node.js warn.
+      delete globalThis.localStorage
+      require('waku-light/bundle')
       console.log(typeof require('waku-light/node').createLightNode)`
     const output = execFileSync(process.execPath, ['--input-type=commonjs', '--eval', code], {
       cwd: root
