@@ -208,7 +208,7 @@ function mayWork({ status, attempts, waitingUntilMs = 0 }: PushResult, endMs: nu
     reason === 'rate-limited' || (reason === 'not-sent' && retryHelps)
   const isRefused = attempts.some(({ reason }) => reason === 'refused' || reason === 'not-relayed')
   return (
-    status !== 'published' &&
+    !attempts.some((attempt) => attempt.status === 'published') &&
     !isRefused &&
     Math.max(waitingUntilMs, Date.now() + 2 * PAUSE_MS) < endMs &&
     (status === 'unknown' || attempts.length === 0 || attempts.some(isPassing))

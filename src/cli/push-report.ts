@@ -74,8 +74,6 @@ export async function reportPush(
         ? 'the message was not published'
         : 'the message may or may not have been published'
     warn(`${status}: ${outcome}: ${problem}`)
-  } else if (error !== undefined) {
-    warn(describeError(error))
   }
   const fields = { line: lineNumber, status, hash, pubsubTopic, timestamp: timestamp?.toString() }
   const lines =

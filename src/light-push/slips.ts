@@ -24,7 +24,7 @@ export function assertNoSlip(message: OutgoingMessage, pubsubTopic: string | und
   }
 }
 
-/** Such a message is published, so nothing else tells the app that it will not be in history. */
+/** logos-delivery publishes such a message, so nothing else tells the app that it will not be in history. */
 export function warnAboutTimestamp({ timestamp, ephemeral }: WakuMessage, nowMs: number): void {
   if (timestamp && !ephemeral && Math.abs(toDate(timestamp).getTime() - nowMs) > MAX_ARRIVAL_MS) {
     warnOnce(

@@ -197,14 +197,14 @@ export class Access {
     }
   }
 
-  /** Counts a refusal, and returns it. `details` are for the log, and `limit` is for the client. */
-  refuse(reason: RefusalReason, details: object = {}, limit?: string): Refusal {
+  /** Counts a refusal, and returns it. `details` are for the log, and `addition` is for the client. */
+  refuse(reason: RefusalReason, details: object = {}, addition?: string): Refusal {
     const warning = WARNINGS[reason]
     if (warning !== undefined) {
       this.#init.options.logger.warn(details, warning)
     }
     this.#init.onRefused(reason)
-    return new Refusal(reason, limit)
+    return new Refusal(reason, addition)
   }
 
   prune(): void {

@@ -8,7 +8,7 @@ import {
 } from 'waku-light/wire'
 import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
-import { describeUnstored, REFUSAL_KINDS } from '../client-texts.ts'
+import { describeUnstored, MUST_STORE, REFUSAL_KINDS } from '../client-texts.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
@@ -53,7 +53,8 @@ async function answer(
     return refuse(requestId, 'not_published_to_any_peer')
   }
   try {
-    const outcome = await config.publish(pubsubTopic, message, encoded, caller)
+    const mustStore = requestId.endsWith(MUST_STORE)
+    const outcome = await config.publish(pubsubTopic, message, encoded, caller, mustStore)
     return outcome.status === 'published'
       ? { requestId, isSuccess: true, info: describeUnstored(outcome) ?? 'OK' }
       : refuse(requestId, 'not_published_to_any_peer')

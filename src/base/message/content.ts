@@ -10,6 +10,12 @@ import { isSchema } from './schema.ts'
 
 type Content = Pick<WakuMessage, 'payload' | 'version'>
 
+/** By a payload that states its time of writing: a function that encodes the same data for another time. */
+export const REDATERS: WeakMap<
+  Uint8Array,
+  (writtenAt: bigint) => Promise<Uint8Array<ArrayBuffer>>
+> = /* @__PURE__ */ new WeakMap()
+
 const USE_PROTOBUF = 'for a protobuf message type, pass protobuf(Type)'
 
 /**
@@ -40,7 +46,12 @@ export function encodeContent<Input>(
     if (payload.length > limit) {
       throw new MessageTooLargeError(payload.length, limit) // Hashing it could take seconds.
     }
-    return { payload: copyBytes(payload), version }
+    const copy = copyBytes(payload)
+    const redater = REDATERS.get(payload)
+    if (redater !== undefined) {
+      REDATERS.set(copy, redater)
+    }
+    return { payload: copy, version }
   })
 }
 

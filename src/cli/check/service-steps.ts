@@ -70,12 +70,12 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
     if (result.attempts.at(-1)?.statusCode === 403) {
       return { status: 'refused', detail: problem, advice }
     }
-    if (result.status !== 'published') {
+    if (!isRelayed(result)) {
       throw new Fault(`${result.status}: ${problem}`, adviseOnStatus(result.attempts.at(-1) ?? {}))
     }
     return `published a test message on ${contentTopic}`
   })
-  if (result?.status !== 'published') {
+  if (result === undefined || !isRelayed(result)) {
     return
   }
   if (steps.statuses.get('filter') === 'ok') {
@@ -104,6 +104,11 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       return 'the store has the test message'
     })
   }
+}
+
+/** Unlike the status, this doesn't ask whether the message is stored, which is a step of its own. */
+function isRelayed({ attempts }: PushResult): boolean {
+  return attempts.some(({ status }) => status === 'published')
 }
 
 function adviseOnRestriction({ topic, peerId }: ServiceCheck): string {

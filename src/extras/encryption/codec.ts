@@ -2,8 +2,8 @@ import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { copyBytes, encodeText, isSame, toHex } from '../../base/lib/bytes.ts'
 import { assertMethod, assertObject, definedOnly } from '../../base/lib/checks.ts'
-import type { Codec, EncodedContent } from '../../base/message/codec.ts'
-import { callDecode, callEncode } from '../../base/message/content.ts'
+import type { Codec, EncodeContext, EncodedContent } from '../../base/message/codec.ts'
+import { callDecode, callEncode, REDATERS } from '../../base/message/content.ts'
 import { joinKeyId, toReaderId } from '../../base/message/key-id.ts'
 import { MEMO, type WithMemo } from '../../base/message/memo.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
@@ -121,7 +121,13 @@ export function encrypted<T, Input = T>(
       const encoded = callEncode(codec, data, context, Boolean) // `sealEnvelope` also takes an array.
       // A needless `await` would give the caller time to reuse the bytes.
       const payload = (encoded as Partial<EncodedContent>).payload ?? (await encoded).payload
-      return await sealEnvelope(payload, writingKeys, atCall)
+      const plain = copyBytes(payload)
+      const sealed = await sealEnvelope(plain, writingKeys, atCall)
+      REDATERS.set(sealed.payload, async (writtenAt) => {
+        const redated = { ...(atCall as EncodeContext), writtenAt }
+        return (await sealEnvelope(plain, writingKeys, redated)).payload
+      })
+      return sealed
     },
     async decode(message: WakuMessage & WithMemo) {
       const { [MEMO]: slot, ...atCall } = { ...message, contentTopic: message.contentTopic }

@@ -188,6 +188,7 @@ export class Uploader {
     const sender = {
       now: clock,
       createTimestamp: this.#createTimestamp,
+      mayCorrect: true,
       hedgesLate: !this.#hasPublished
     }
     const onProgress = (event: PushProgress): void => {
@@ -209,7 +210,7 @@ export class Uploader {
       const { status, attempts, waitingUntilMs } = result
       const error: unknown = result.error
       const isLate = hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_ARRIVAL_MS
-      const isSure = status === 'published' && !isLate
+      const isSure = attempts.some((attempt) => attempt.status === 'published') && !isLate
       if (
         isSure ||
         (status !== 'failed' && (await this.#findMissing(toParts([piece]))).length === 0)

@@ -1,7 +1,7 @@
 import type { Deadline } from '../../base/lib/async/deadline.ts'
 import { Listeners } from '../../base/lib/listeners.ts'
 import type { NewEntry } from './enqueue.ts'
-import { isFinished, type OutboxChange, type OutboxEntry } from './entry.ts'
+import { isFinished, type OutboxChange, type OutboxEntry, toShownState } from './entry.ts'
 
 /** The entries that this tab knows, and the listeners to their changes. */
 export class EntryList {
@@ -47,7 +47,7 @@ export class EntryList {
     this.#entries.set(entry.id, entry)
     this.version++
     this.hasRelations ||= entry.relation !== undefined
-    this.listeners.emit({ entry, previousState: previous?.state })
+    this.listeners.emit({ entry, previousState: previous && toShownState(previous) })
   }
 
   /** Takes a change that the running delivery has not made, and ends that delivery. */

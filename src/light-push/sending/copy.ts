@@ -8,21 +8,23 @@ import type { EncodedMessage } from './encoded-message.ts'
 /** The push that a copy belongs to. */
 export interface CopyContext extends Pick<AttemptContext, 'servicePeers' | 'settings'> {
   readonly deadline: Deadline
+  /** Tells whether the push can do without this copy. */
+  readonly isDispensable: () => boolean
   /** Returns the message once a node has published it. */
   readonly findPublished: () => EncodedMessage | undefined
 }
 
-/** Sends one of the copies of a push with `redundancy`. Once another one is published, gives up on a silent node. */
+/** Sends a further copy of a message, for `redundancy` or for a second opinion on the clock. Gives up on a silent node if it can. */
 export async function sendCopy(
   peer: ServicePeer,
   send: (signal: AbortSignal) => Promise<true | undefined>,
   context: CopyContext
 ): Promise<true | undefined> {
-  const { deadline, findPublished } = context
+  const { deadline, isDispensable, findPublished } = context
   const copy = new Deadline([deadline])
   const { signal } = copy
   const wasUnresponsive = peer.isUnresponsive
-  const mayGiveUp = (): boolean => findPublished() !== undefined && !peer.isRedialing
+  const mayGiveUp = (): boolean => isDispensable() && !peer.isRedialing
   giveUpWhenOverdue('push', copy, { peer, signal, mayGiveUp })
   try {
     return await send(signal)

@@ -2,20 +2,20 @@ import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { Semaphore } from '../../base/lib/async/concurrency.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { isPromise } from '../../base/lib/async/when-ready.ts'
-import type { WakuMessage } from '../../base/message/message.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { PushOptions, PushSettings } from '../options.ts'
 import type { PushResult } from '../result.ts'
+import type { Draft } from './encoded-message.ts'
 
 /** For each light node, the topics on which a push waits for its codec. All clients of the node share them. */
 const LINES = /* @__PURE__ */ new WeakMap<object, Map<string, Semaphore>>()
 
 interface WaitingPush {
   readonly contentTopic: string
-  readonly draft: WakuMessage | Promise<WakuMessage>
+  readonly draft: Draft | Promise<Draft>
   readonly options: PushOptions
-  readonly start: (draft: WakuMessage, options: PushOptions) => Promise<PushResult>
+  readonly start: (draft: Draft, options: PushOptions) => Promise<PushResult>
 }
 
 /**

@@ -13,7 +13,12 @@ import { encodeContent } from '../../../base/message/content.ts'
 import { createIdentity, identify } from '../../../base/message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../../base/message/message.ts'
 import { hasErrorCode, type NotStoredError } from '../../../errors.ts'
-import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
+import {
+  isFinished,
+  type OutboxEntry,
+  type OutboxMessage,
+  toShownState
+} from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
 import type { ChannelContext } from '../context.ts'
 import { readForgotten, toNotStoredError } from '../session/forgotten.ts'
@@ -53,7 +58,7 @@ export class Sender<T> {
     this.#relations = relations
     this.#nextTime = distinctTimes(context.now)
     const remove = context.outbox.onChange(({ entry, previousState }) => {
-      if (entry.state !== previousState && kindOf(entry) !== 'unsent') {
+      if (toShownState(entry) !== previousState && kindOf(entry) !== 'unsent') {
         this.#leftAtMs = monotonicNow()
       }
     })

@@ -8,8 +8,18 @@ const MIN_SKEW_MS = 2_000
 /** A skew that anybody can feign is corrected by at most this, so that messages are stored whether it is real or not. */
 const SAFE_MS = 10_000
 
-/** Returns the skew that the tabs correct. */
-export function toSkewMs(topics: LeaderState['topics']): number | undefined {
+/**
+ * Returns the skew that the tabs correct.
+ *
+ * @param offsetMs - what service nodes have reported. It beats an estimate from other people's messages
+ */
+export function toSkewMs(
+  topics: LeaderState['topics'],
+  offsetMs: number | undefined
+): number | undefined {
+  if (offsetMs !== undefined) {
+    return Math.abs(offsetMs) >= MIN_SKEW_MS ? -offsetMs : undefined
+  }
   const skewMs = Object.values(topics)
     .map((state) => state?.clockSkewMs ?? 0)
     .find((ms) => Math.abs(ms) >= MIN_SKEW_MS)

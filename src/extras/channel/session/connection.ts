@@ -90,7 +90,7 @@ export class Connection implements LeaderWork {
         (this.hasNode ? undefined : (nodes.stall ?? nodes.failure)),
       peerId: nodes.current?.peerId,
       networkError: nodes.current?.state.networkError,
-      clockSkewMs: toSkewMs(topics),
+      clockSkewMs: toSkewMs(topics, this.#clients?.lightPush.nodeClock.offsetMs),
       maxMessageBytes: nodes.current?.servicePeers?.maxMessageBytes
     }
   }
@@ -126,7 +126,11 @@ export class Connection implements LeaderWork {
 
   /** Pushes through the current node, or through a new one if that is refused. */
   readonly push: Pusher['push'] = async (message, options = {}) => {
-    const result = await this.connector.pushes.push(this.clients, message, options, this.#term)
+    const { clients } = this
+    const result = await this.connector.pushes.push(clients, message, options, this.#term)
+    if (clients.lightPush.nodeClock.offsetMs !== undefined) {
+      this.connector.notify() // The other tabs need it for their times of writing.
+    }
     this.#isOutboxDenied ||= findPushDenial(result) !== undefined
     return result
   }

@@ -3,15 +3,16 @@ import type { TimeRange } from '../../../base/lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL, toDate } from '../../../base/lib/time.ts'
 import type { DecodedContent } from '../../../base/message/codec.ts'
 import type { Identity } from '../../../base/message/identity.ts'
-import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
+import { isFinished, type OutboxEntry, toShownState } from '../../outbox/entry.ts'
 
 /**
  * The delivery status of one of your own messages. A message that you sent from another device is
  * always `published` or `stored`.
  *
  * - `sending`: the message is saved locally. It is sent as soon as there is a connection, and
- *   retried until a service node accepts it.
- * - `published`: a service node has accepted and relayed the message.
+ *   retried until a service node accepts it, and again if it seems lost.
+ * - `published`: a service node has accepted and relayed the message, and nothing suggests that it
+ *   won't be stored.
  * - `stored`: a store node has the message, so everyone can read it later.
  * - `unknown`: the message may have been sent, but no store node has confirmed it.
  * - `failed`: the message was not sent.
@@ -57,9 +58,9 @@ export interface ChannelMessage<T> {
   /**
    * Describes a delivery problem. The meaning depends on `status`:
    *
-   * - `unknown` or `failed`: why the message has this status.
-   * - `published`: why no store node has stored the message, for example because the upload was too
-   *   slow.
+   * - `unknown` or `failed`: why the message has this status. If the node's operator has given a
+   *   reason for refusing the message, it is that text.
+   * - `published`: never set.
    * - `stored`: a warning that the message may not reach users of other service nodes, because the
    *   node that accepted it wasn't connected to them.
    * - `sending`: what is delaying the message, such as a service node's response, an earlier
@@ -238,8 +239,8 @@ export function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   const isOwn = content.isOwn || facts.isOwn
   const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
   const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_ARRIVAL
-  const status = isOwn ? toStatus(entry, copy) : undefined
-  const isFine = status === 'stored' && entry?.reason !== 'not-relayed'
+  const status = isOwn ? toStatus(facts) : undefined
+  const isFine = status === 'published' || (status === 'stored' && entry?.reason !== 'not-relayed')
   const known = entry
     ? (entry.detail ?? entry.reason)
     : facts.isFromOutbox
@@ -261,12 +262,18 @@ export function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   })
 }
 
-function toStatus(entry: OutboxEntry | undefined, copy: Copy | undefined): MessageStatus {
-  if (copy?.isStored || entry?.state === 'stored') {
+function toStatus({ entry, copy, isFromOutbox }: Facts<unknown>): MessageStatus {
+  const isPending = entry !== undefined && !isFinished(entry)
+  // The node that has a copy may be cut off from the others, so the outbox has the last word while it is still checking.
+  if (entry?.state === 'stored' || (copy?.isStored && !isPending)) {
     return 'stored'
   }
-  if (copy !== undefined) {
-    return 'published'
+  if (entry === undefined) {
+    return isFromOutbox ? 'unknown' : 'published'
   }
-  return entry === undefined || entry.state === 'queued' ? 'sending' : entry.state
+  const state = toShownState(entry)
+  if (copy === undefined || entry.state === 'published') {
+    return state === 'queued' ? 'sending' : state
+  }
+  return isPending ? 'published' : 'unknown' // It was relayed, although no node has said so.
 }

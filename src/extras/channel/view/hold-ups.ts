@@ -7,7 +7,7 @@ interface Sending {
 
 /** Whether a message can wait for an earlier one, or make later ones wait. */
 export function isInLine({ entry, message }: Sending): boolean {
-  return message.status === 'sending' && entry?.ordered !== false
+  return message.status === 'sending' && entry?.ordered !== false && entry?.state !== 'published'
 }
 
 /** Returns a reason for each message of a line that has none of its own, and waits for an earlier one that has. */
