@@ -20,7 +20,6 @@ const STATUS_LABELS = {
 }
 
 const LABELS_WITH_REASON: Partial<typeof STATUS_LABELS> = {
-  published: 'Sent, but not saved to the history',
   stored: 'Saved, but may not reach people on other nodes'
 }
 

@@ -4,11 +4,10 @@ import { FilterClient } from 'waku-light/filter'
 import { createLightNode, type LightNode } from 'waku-light/node'
 
 const PROBLEMS = {
-  published: 'Your message was sent, but may not appear in the history.',
   failed: 'Your message was not sent. Try again.',
   unknown: 'Your message may have been sent. Check the latest messages before sending it again.'
 }
-type Outcome = { status: keyof typeof PROBLEMS; error?: Error; anchor?: string | undefined }
+type Outcome = { status: 'published' | keyof typeof PROBLEMS; error?: Error; anchor?: string | undefined }
 
 const query = new URLSearchParams(location.search)
 const serviceNodes = query.getAll('node').filter((list) => /\w/.test(list))
@@ -74,7 +73,7 @@ async function send(node: LightNode): Promise<void> {
     .catch((thrown: Error) => ({ status: 'failed' as const, error: thrown }))
   const { status, error, anchor } = outcome
   input.readOnly = false
-  const isSent = status === 'published' && !error
+  const isSent = status === 'published'
   setText('#problem', isSent ? '' : PROBLEMS[status])
   if (!isSent) return console.warn(error)
   input.value = ''
