@@ -19,6 +19,7 @@ import {
   NotStoredError,
   NoUsablePeerError,
   ProtocolViolationError,
+  RefusedError,
   RemoteStatusError,
   ShardMismatchError,
   StorageError,
@@ -36,6 +37,11 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
     new FileExpiredError(),
     'no store node has all parts of the file; it has expired, or was uploaded to another network',
     {}
+  ],
+  [
+    new RefusedError(new Error('status 400'), 'No ads'),
+    'the service node refused the message: No ads',
+    { reason: 'No ads' }
   ],
   [new DecryptionError('wrong key'), 'wrong key', {}],
   [new StorageError('lost', 'gone'), 'gone', { reason: 'lost' }],

@@ -7,7 +7,11 @@ const PROBLEMS = {
   failed: 'Your message was not sent. Try again.',
   unknown: 'Your message may have been sent. Check the latest messages before sending it again.'
 }
-type Outcome = { status: 'published' | keyof typeof PROBLEMS; error?: Error; anchor?: string | undefined }
+type Outcome = {
+  status: 'published' | keyof typeof PROBLEMS
+  error?: Error
+  anchor?: string | undefined
+}
 
 const query = new URLSearchParams(location.search)
 const serviceNodes = query.getAll('node').filter((list) => /\w/.test(list))

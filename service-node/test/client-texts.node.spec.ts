@@ -55,7 +55,7 @@ const matches = (text: string) => PATTERNS.filter((pattern) => pattern.test(text
 
 describe('the texts that clients match', () => {
   it('keeps the status code of each refusal, and the patterns that it matches', () => {
-    expect(REFUSALS).to.have.keys(REASONS)
+    expect(REFUSALS).to.have.keys([...REASONS, 'untimely']) // Earlier clients never get that one.
     for (const reason of REASONS) {
       const [statusCode, text] = REFUSALS[reason]
       const expected = reason === 'long-search' ? [] : matches(EARLIER[reason][1])

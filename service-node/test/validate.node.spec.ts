@@ -63,6 +63,28 @@ describe('the option validate', () => {
       expect([texts, node.messageCount()]).to.deep.equal([['a', 'b'], 2])
     })
 
+    it(`gives the app the operator's reason, whatever it says, in ${protocol.protocol}`, async () => {
+      const { node } = await start(({ payload }) => ({ reason: Buffer.from(payload).toString() }))
+      const pusher = new LightPushClient(await connect(node), { protocols: [protocol] })
+      const statuses = [
+        'duplicate message, already seen',
+        'forbidden: RLN, TOO_MANY_REQUESTS',
+        'the operator has removed the message',
+        "not stored: the timestamp is 60 s ahead of the node's clock"
+      ]
+      const long = `a${'🚫'.repeat(200)}`
+      for (const [given, reason] of [
+        ...['Keine Werbung, bitte 🙏', ...statuses].map((one) => [one, one]),
+        [long, `a${'🚫'.repeat(124)}`],
+        ['', undefined]
+      ]) {
+        const { status, error, attempts, hint } = await pusher.push(toMessage(given!))
+        expect([status, attempts.length, hint]).to.deep.equal(['failed', 1, undefined])
+        expect(error).to.include({ code: 'ERR_REFUSED', reason })
+        expect(error!.cause).to.include({ code: 'ERR_REMOTE_STATUS' })
+      }
+    })
+
     it(`makes the client try again if the function throws, in ${protocol.protocol}`, async () => {
       let calls = 0
       const { node, lines } = await start(() => ++calls > 1 || Promise.reject(new Error('secret')))
@@ -73,6 +95,22 @@ describe('the option validate', () => {
       expect(lines.join()).to.match(/error the `validate` function failed.*secret/)
     })
   }
+
+  it('is told from an outage by the code of the error', async () => {
+    const { node } = await start(() => Promise.reject(new Error('down')))
+    const pusher = new LightPushClient(await connect(node))
+    const { error } = await pusher.push(toMessage('a'), { retry: false })
+    expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 500 })
+  })
+
+  it("gives a channel's message the operator's reason", async () => {
+    const { node } = await start(() => ({ reason: 'No ads, please' }))
+    const chat = await openChannel(CONTENT_TOPIC, { codec: text(), connect: () => connect(node) })
+    resources.add(() => chat.close().catch(unlessUnsent))
+    await chat.send('ad')
+    await waitFor('the refusal', () => chat.messages[0]?.status === 'failed')
+    expect(chat.messages[0]!.reason).to.equal('No ads, please')
+  })
 
   it("does not hold up a channel's other messages [slow]", async () => {
     const { node } = await start(isNoSpam)

@@ -2,8 +2,9 @@ import { once } from 'node:events'
 import { expect } from 'chai'
 import { UnsupportedError } from 'waku-light/errors'
 import { LightPushClient, type OutgoingMessage } from 'waku-light/light-push'
-import { fromHex, toHex } from 'waku-light/message'
+import { fromHex, text, toHex } from 'waku-light/message'
 import { createLightNode, type LightNode } from 'waku-light/node'
+import { createOutbox, isFinished, memoryStorage } from 'waku-light/outbox'
 import { type MessagePage, StoreClient, type WalkOptions } from 'waku-light/store'
 import {
   decodeHistoryResponse,
@@ -13,6 +14,7 @@ import {
   STORE_BETA4_PROTOCOL
 } from 'waku-light/wire'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
+import { waitFor } from '../helpers/wait-for.ts'
 import { GoWaku } from './lib/go-waku.ts'
 import { CLUSTER_ID, freshTopic, LARGE_PAYLOAD_BYTES, now, SHARDS } from './lib/network.ts'
 import { delimited } from './lib/protobuf.ts'
@@ -236,6 +238,22 @@ describe('go-waku: service node', () => {
       const [read] = await store.last({ contentTopics: [contentTopic] }, 1)
       expect(read?.meta).to.equal(undefined)
       expect(read?.messageHash && toHex(read.messageHash)).to.not.equal(pushed?.hash)
+    })
+
+    it('confirms a post with a codec, and one of an outbox, although it drops their meta', async () => {
+      const contentTopic = freshTopic()
+      const confirming = new LightPushClient(node, { store })
+      const options = { codec: text(), confirm: 'stored' } as const
+      const result = await confirming.push({ contentTopic, data: 'a' }, options)
+      expect(result).to.include({ status: 'published', stored: true })
+      const within = { contentTopics: [contentTopic] }
+      expect(await store.has([result.messageHash!], { within })).to.deep.equal([true])
+
+      const components = { lightPush, store, storage: memoryStorage() }
+      const outbox = resources.add(await createOutbox(components, { confirm: 'stored' }))
+      await outbox.enqueue({ contentTopic, payload: Uint8Array.of(1), meta: Uint8Array.of(9) })
+      await waitFor('the end of the entry', () => outbox.list().every(isFinished))
+      expect(outbox.list()[0]).to.include({ state: 'stored' })
     })
 
     it('cannot look up hashes, but the client finds them if topic and time are known', async () => {

@@ -456,7 +456,12 @@ for (const kind of ['SQLite', 'PostgreSQL [slow]']) {
         /** Pushes the message with this number, exactly as write-data.js did. */
         push: (index: number) =>
           new LightPushClient(node).push(
-            { contentTopic, data: String(index), timestamp: new Date(firstMs + index * 1_000) },
+            {
+              contentTopic,
+              data: String(index),
+              timestamp: new Date(firstMs + index * 1_000),
+              meta: new Uint8Array()
+            },
             { codec }
           ),
         async read() {

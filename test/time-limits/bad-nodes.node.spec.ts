@@ -396,11 +396,11 @@ describe('several service nodes, in a simulation', () => {
     expect(world.network.exchanges.filter(({ service }) => service === 'push')).to.have.length(1)
   })
 
-  it('does not believe the accepting node if a working one lacked the message, and the third is hung', async () => {
+  it('brings the message to a working node that lacked it, and believes that one if the third is hung', async () => {
     const { world, confirm, setApart } = await start(3)
     const lacking = setApart(1, true)
     FAULTS.hung(world, 2, OUTAGE_MS)
-    expect(await confirm()).to.include({ stored: 'unknown' })
+    expect(await confirm()).to.include({ status: 'published', stored: true })
     expect(lacking.rows).to.have.length(1)
   })
 

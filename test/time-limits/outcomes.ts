@@ -20,11 +20,14 @@ export const CALLS = {
 export const OK: Outcome = { kind: 'ok' }
 
 export function toPushOutcome({ status, error }: PushResult): Outcome {
+  if ((error === undefined) !== (status === 'published')) {
+    throw new Error(`a push is ${status}, and its error is ${String(error)}`)
+  }
   if (error === undefined) {
-    return status === 'published' ? OK : { kind: 'failed', text: status }
+    return OK
   }
   const { kind, text } = toOutcome(error, CALLS.push.limitMs)
-  const isDropped = status === 'published' && hasErrorCode(error, 'ERR_NOT_STORED')
+  const isDropped = hasErrorCode(error, 'ERR_NOT_STORED')
   return { kind: isDropped ? 'late' : kind, text: `${status}, ${text}` }
 }
 

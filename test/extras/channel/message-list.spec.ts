@@ -186,6 +186,8 @@ describe('the message list', () => {
     list.addCopy(copy('a', 5n, { isOwn: true }), content)
     expect(list.messages.map(({ status }) => status)).to.deep.equal(['published'])
     list.addCopy(copy('a', 5n, { isOwn: true, isStored: true }), content)
+    expect(list.messages.map(({ status }) => status)).to.deep.equal(['published'])
+    list.setEntry(entry('a', { state: 'stored', sent }))
     expect(list.messages.map(({ status }) => status)).to.deep.equal(['stored'])
   })
 

@@ -103,7 +103,8 @@ inBothRoles('sending', (it) => {
     const chat = await open()
     await world.finish(chat.send('hello'))
     await world.pass(3 * MINUTE)
-    expect(chat.messages[0]?.status).to.equal('published')
+    expect(chat.messages[0]?.status).to.equal('sending')
+    expect(chat.messages[0]?.reason).to.contain('clock')
     world.browser.clockMs = 0
     await world.pass(15 * SECOND)
     expect(chat.messages.map(({ status }) => status)).to.deep.equal(['stored'])

@@ -346,7 +346,7 @@ describe('createOutbox', () => {
       }
     })
 
-    it('stays published, with a reason, if another store node never gets the message', async () => {
+    it('ends as unknown, with a reason, if another store node never gets the message', async () => {
       const outbox = await create(new Tab(), { confirm: 'stored' })
       const { id } = await outbox.enqueue(text('one'))
       await world.clock.pass(500)
@@ -354,7 +354,7 @@ describe('createOutbox', () => {
       expect(isFinished(entryOf(outbox, id))).to.equal(false)
       world.archive.clear()
       await world.clock.pass(60_000)
-      expect(entryOf(outbox, id)).to.include({ state: 'published', reason: 'absent' })
+      expect(entryOf(outbox, id)).to.include({ state: 'unknown', reason: 'absent' })
       expect(isFinished(entryOf(outbox, id))).to.equal(true)
       expect(world.pushCount).to.equal(1)
     })
@@ -370,7 +370,7 @@ describe('createOutbox', () => {
   })
 
   describe('restamp', () => {
-    it('resends a message that another store node lacks five times with growing pauses, and keeps it published', async () => {
+    it('resends a message that another store node lacks five times with growing pauses, each time after its old copy', async () => {
       const outbox = await create(new Tab(), {
         confirm: 'stored',
         restamp: true,
@@ -379,15 +379,15 @@ describe('createOutbox', () => {
       const states = statesOf(outbox)
       const { id } = await outbox.enqueue({ ...text('one'), meta: Uint8Array.of(7) })
       await world.clock.pass(2 * 3_600_000)
-      const pauses = world.departures
-        .slice(1)
-        .map(({ atMs }, index) => atMs - (world.departures[index]?.atMs ?? 0))
+      const hashes = world.departures.map(({ hash }) => hash)
+      const copies = world.departures.filter(({ hash }, index) => hashes.indexOf(hash) === index)
+      const pauses = copies.slice(1).map(({ atMs }, index) => atMs - copies[index]!.atMs)
       expect(pauses).to.have.length(5)
       expect(pauses).to.deep.equal([...pauses].sort((a, b) => a - b))
-      expect(new Set(world.departures.map(({ hash }) => hash)).size).to.equal(6)
-      expect(entryOf(outbox, id)).to.include({ state: 'published', reason: 'absent' })
-      expect(new Set(states.get(id))).to.deep.equal(new Set(['queued', 'sending', 'published']))
-      expect(states.get(id)?.lastIndexOf('sending')).to.equal(1)
+      expect(hashes).to.deep.equal(copies.flatMap(({ hash }) => [hash, hash]).slice(0, -1))
+      expect(entryOf(outbox, id)).to.include({ state: 'unknown', reason: 'absent' })
+      expect(states.get(id)?.slice(0, 3)).to.deep.equal(['queued', 'sending', 'published'])
+      expect(states.get(id)?.slice(-2)).to.deep.equal(['sending', 'unknown'])
     })
 
     it('sends a message again if the only node accepted it and did not store it', async () => {
@@ -399,9 +399,21 @@ describe('createOutbox', () => {
       })
       const { id } = await outbox.enqueue(text('one'))
       await world.clock.pass(3_600_000)
-      expect(entryOf(outbox, id)).to.include({ state: 'published', reason: 'absent' })
+      expect(entryOf(outbox, id)).to.include({ state: 'unknown', reason: 'absent' })
       expect(entryOf(outbox, id).detail).to.contain('clock')
-      expect(world.pushCount).to.equal(6)
+      expect(entryOf(outbox, id).sent).to.have.length(6)
+    })
+
+    it('makes no second copy if a node stores the old one, whose timestamp was ahead', async () => {
+      const outbox = await create(new Tab(), {
+        confirm: 'stored',
+        restamp: true,
+        clock: wrongClock(world, 35_000)
+      })
+      const { id } = await outbox.enqueue(text('one'))
+      await world.clock.pass(3_600_000)
+      expect(entryOf(outbox, id).state).to.equal('stored')
+      expect(entryOf(outbox, id).sent).to.have.length(1)
     })
 
     it('ends as stored if the node that accepted a message says so, and there is no other', async () => {

@@ -66,12 +66,14 @@ for (const role of ['sends', 'does not send']) {
       await world.clock.pass(2_000)
       await outbox.retry(id)
       await world.clock.pass(500)
+      expect(world.pushCount, 'pushes with the old timestamp').to.equal(2)
+      await world.clock.pass(2_000)
       expect(outbox.get(id)?.sent).to.have.length(2)
     })
 
     for (const minutes of [5, 60]) {
       it(`sends again at once when the clock is corrected after ${minutes} minutes`, async () => {
-        const clock = wrongClock(world, 45_000)
+        const clock = wrongClock(world, -45_000)
         const { promise: noticed, resolve } = Promise.withResolvers<() => void>()
         const onClockChange = (_: unknown, listener: () => void) => {
           resolve(listener)
@@ -81,11 +83,14 @@ for (const role of ['sends', 'does not send']) {
         const outbox = await open({ confirm: 'stored', restamp: true, clock, platform })
         const { id } = await outbox.enqueue(text('one'))
         await world.clock.pass(minutes * 60_000)
-        expect(outbox.get(id)).to.include({ state: 'published', reason: 'absent' })
+        expect(outbox.get(id)).to.include({
+          state: minutes === 5 ? 'sending' : 'unknown',
+          reason: 'absent'
+        })
         clock.correct()
         const notice = await noticed
         notice()
-        await world.clock.pass(2_000)
+        await world.clock.pass(4_000) // The old copy goes first.
         expect(outbox.get(id)).to.include({ state: 'stored' }).but.not.have.property('reason')
       })
     }

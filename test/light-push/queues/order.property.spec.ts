@@ -189,11 +189,10 @@ describe(`the order of pushes (seed ${seed})`, () => {
     expectOrder(5)
   })
 
-  for (const [name, seconds, answerMs, pauseMs, isKept] of [
-    ['gives way to being stored if a node reports that the clock is behind', 21, 0, 0, false],
-    ['is kept after a message that only took too long', 21, 21_000, 0, true],
-    ['is kept in a later burst', 21, 0, 1_000, true],
-    ['is kept if no node reports the clock', undefined, 0, 0, true]
+  for (const [name, seconds, answerMs, behindMs] of [
+    ['is kept, by the corrected clock, if a node reports that the clock is behind', 21, 0, 20_500],
+    ['is kept after a message that only took too long', 21, 21_000, 0],
+    ['is kept if no node reports the clock', undefined, 0, 0]
   ] as const) {
     it(name, async () => {
       const statusDesc =
@@ -210,17 +209,16 @@ describe(`the order of pushes (seed ${seed})`, () => {
       nodes[0]!.answer = async (request) => {
         const { message } = decodeLightPushRequest(request.bytes)
         const { version, timestamp } = decodeWakuMessage(message)
-        if (version === 2) ageMs = clock.nowMs - Number(timestamp! / 1_000_000n)
+        if (version === 2) ageMs = clock.nowMs + behindMs - Number(timestamp! / 1_000_000n)
         if (version !== 1) return await answer(request)
         await clock.sleep(answerMs + 200)
         return await push3Peer({ statusDesc }).answer(request)
       }
       const first = push(10, 1)
-      await clock.sleep(answerMs + pauseMs)
+      await clock.sleep(answerMs + 1_000)
       endMs = clock.nowMs + 8_000
       await Promise.all([first, push(100_000), push(10)])
-      const [minMs, maxMs] = isKept ? [7_000, 15_000] : [0, 1_000]
-      expect(ageMs, 'age of the overtaken message').to.be.within(minMs, maxMs)
+      expect(ageMs, 'age of the overtaken message').to.be.within(7_000, 15_000)
     })
   }
 

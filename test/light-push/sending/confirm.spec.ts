@@ -74,7 +74,7 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
   it('reports false only after several lookups [RE-1]', async () => {
     const store = storeOf(false)
     const { status, stored, waits } = await push(push3Peer(), store)
-    expect({ status, stored }).to.deep.equal({ status: 'published', stored: false })
+    expect({ status, stored }).to.deep.equal({ status: 'unknown', stored: false })
     expect(store.asked).to.have.length(4)
     expect(waits).to.deep.equal([500, 1000, 2000, 4000])
   })
@@ -122,13 +122,13 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
     full.add(message, '/waku/2/rs/1/2')
     const found = { status: 'published', stored: true, asked: ['1', '0'] }
     expect(await pushTo(full, empty)).to.deep.equal(found)
-    expect(await pushTo(empty, empty)).to.deep.equal({ ...found, stored: false })
+    expect(await pushTo(empty, empty)).to.deep.equal({ ...found, status: 'unknown', stored: false })
   })
 
   it('believes the only node', async () => {
     const [empty, full] = [new Archive(), new Archive()]
     full.add(message, '/waku/2/rs/1/2')
-    expect(await pushTo(empty)).to.deep.include({ status: 'published', stored: false })
+    expect(await pushTo(empty)).to.deep.include({ status: 'unknown', stored: false })
     expect(await pushTo(full)).to.deep.include({ status: 'published', stored: true })
   })
 
@@ -154,10 +154,10 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
     expect(store.asked).to.have.length(0)
   })
 
-  it('keeps the result of the push if the deadline or an abort interrupts a lookup', async () => {
+  it('is unknown if the deadline or an abort interrupts a lookup', async () => {
     const hanging: PresenceStore = { has: (_hashes, { signal }) => never(signal) }
     const late = await push(push3Peer(), hanging, { timeoutMs: 20 })
-    expect(late).to.include({ status: 'published', stored: 'unknown' })
+    expect(late).to.include({ status: 'unknown', stored: 'unknown' })
     expect(late.error).to.deep.include({ code: 'ERR_TIMEOUT' })
     const controller = new AbortController()
     const reason = new Error('enough')

@@ -166,13 +166,24 @@ describe('LightPushClient.push, responses of light push 2', () => {
 describe('LightPushClient.push, if a node says that it does not store the message', () => {
   const statusDesc = "not stored: the timestamp is 60 s behind the node's clock"
 
-  it('has an error only if no other node has taken the message without such words', async () => {
+  it('is published only if another node says that it has stored the message', async () => {
     const codes = []
-    for (const other of [{ statusDesc }, { statusCode: 403 }, {}]) {
+    for (const other of [{ statusDesc }, { statusCode: 403 }, {}, { statusDesc: 'stored' }]) {
       const peers = new FakePeers([push3Peer({ statusDesc }, 'a'), push3Peer(other, 'b')])
       const message = { contentTopic: '/app/1/room/plain', payload: new Uint8Array(1) }
-      codes.push((await new LightPushClient(peers).push(message, { redundancy: 2 })).error?.code)
+      const { status, error } = await new LightPushClient(peers).push(message, { redundancy: 2 })
+      codes.push([status, error?.code])
     }
-    expect(codes).to.deep.equal(['ERR_NOT_STORED', 'ERR_NOT_STORED', undefined])
+    const doubt = ['unknown', 'ERR_NOT_STORED']
+    expect(codes).to.deep.equal([doubt, doubt, doubt, ['published', undefined]])
+  })
+
+  it('ignores a clock that no timestamp could show', async () => {
+    const statusDesc = "not stored: the timestamp is 99999999999 s behind the node's clock"
+    const lightPush = new LightPushClient(new FakePeers([push3Peer({ statusDesc })]))
+    const message = { contentTopic: '/app/1/room/plain', payload: new Uint8Array(1) }
+    await lightPush.push(message)
+    const { timestamp } = await lightPush.push(message)
+    expect(Number(timestamp) / 1e6).to.be.closeTo(Date.now(), 600_000)
   })
 })
