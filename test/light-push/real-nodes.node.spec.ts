@@ -15,7 +15,7 @@ import { sqliteStorage } from 'waku-light/sqlite'
 import { StoreClient } from 'waku-light/store'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
-import { unlessUnsent } from '../helpers/collect.ts'
+import { collect, unlessUnsent } from '../helpers/collect.ts'
 import { check, seed } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { warningsOf } from '../helpers/warnings.ts'
@@ -56,7 +56,7 @@ describe('a push to our service node', () => {
   }
 
   const read = async (service: ServiceNode, options = { codec }) =>
-    await Array.fromAsync(new StoreClient(await connect(service)).query(criteria, options))
+    await collect(new StoreClient(await connect(service)).query(criteria, options))
   const push = (node: LightNode, fields = {}, options = {}) =>
     new LightPushClient(node).push({ ...message, ...fields }, { codec, ...options })
 
@@ -133,6 +133,12 @@ describe('a push to our service node', () => {
       const { status, error } = await push(node)
       expect([status, error?.code]).to.deep.equal(['failed', 'ERR_NOT_STORED'])
       expect(error!.message).to.match(/s behind the node's clock.*this device's clock/)
+    })
+
+    it('believes two nodes that agree against a third', async () => {
+      const services = [await serve(-HOUR_MS), await serve(HOUR_MS), await serve(HOUR_MS)]
+      expect(await push(await connect(...services))).to.include({ status: 'published' })
+      expect(services[0]!.messageCount()).to.equal(0)
     })
 
     it('drops the correction when the node agrees with the device again', async () => {

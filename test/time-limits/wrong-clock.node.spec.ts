@@ -52,10 +52,33 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
     expect(await push()).to.include({ status: 'published' })
   })
 
-  it('is unknown if the second node takes it without a word', async () => {
+  it('waits for the opinion of a second node that is slow', async () => {
+    const { network, push, countStored } = await start(2)
+    network.delaysMs.set(1, 4_000)
+    expect(await push()).to.include({ status: 'published' })
+    expect(countStored()).to.equal(1)
+  })
+
+  it('lets a channel store each message once, although its clock jumps with the correction', async () => {
+    const { world, network, node } = await start(2)
+    network.delaysMs.set(1, 1_500)
+    const chat = await world.waitFor(setting.open(ROOM, node), 10_000)
+    await world.waitFor(Promise.all(['a', 'b', 'c'].map((data) => chat.send(data))), 10_000)
+    await world.clock.pass(120_000)
+    expect(chat.messages.map(({ data, status }) => `${data} ${status}`)).to.deep.equal(
+      ['a', 'b', 'c'].map((data) => `${data} stored`)
+    )
+    expect(network.archive.rows.filter((row) => row.message.contentTopic === ROOM)).to.have.length(
+      3
+    )
+  })
+
+  it('is unknown each time if the second node takes it without a word', async () => {
     const { network, push } = await start(2)
     network.reticent.add(1)
-    expect((await push()).outcome).to.deep.equal(['unknown', 'ERR_NOT_STORED'])
+    for (let count = 0; count < 3; count++) {
+      expect((await push()).outcome).to.deep.equal(['unknown', 'ERR_NOT_STORED'])
+    }
   })
 
   it('is corrected by a channel once it stays missing at such a node', async () => {
@@ -65,7 +88,7 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
     const writing = write({ kind: 'channel', contentTopic: ROOM }, 'once', node, closers)
     const isStored = await world.waitFor(writing, 10_000)
     setting.keep({ close: closers[0]! })
-    await world.passUntil(isStored, 120_000)
+    await world.passUntil(isStored, 45_000)
     expect([isStored(), countStored()]).to.deep.equal([true, 1])
   })
 

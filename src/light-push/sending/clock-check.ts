@@ -6,7 +6,7 @@ import type { ClockReport, NodeClock, Times } from '../queues/node-clock.ts'
 import type { PushAttempt } from '../result.ts'
 import { findReached } from './attempt.ts'
 import type { AttemptLog } from './attempt-log.ts'
-import { isStored } from './node-texts.ts'
+import { isStored, readLeadMs } from './node-texts.ts'
 
 /** Finds out whose clock is wrong after a node has found a timestamp too far off: the device's, or that node's. */
 export class ClockCheck {
@@ -34,39 +34,47 @@ export class ClockCheck {
     }
   }
 
-  /** Returns the nodes that could give a second opinion, if one is needed and no other node has got the message yet. */
+  /** Returns the nodes to ask for another opinion. Once that is settled, only those that may have got the message still matter. */
   findWitnesses(candidates: readonly ServicePeer[]): readonly ServicePeer[] {
-    const log = this.#log
-    const reached = log.ended.filter(
-      ({ reason }) => reason !== 'not-sent' && reason !== 'rate-limited'
-    )
-    const hasOpinion = new Set(reached.map(({ peerId }) => peerId)).size > 1
-    return hasOpinion || this.#isClockRight || this.#own.trustsOneNode
-      ? []
-      : candidates.filter((peer) => isWorking(peer) && !log.needsPause(peer))
+    const isSettled = this.#isClockRight || this.#own.trustsOneNode || this.#shared
+    const mayAnswer = (peer: ServicePeer): boolean => {
+      const last = this.#log.at(peer).at(-1)
+      const mayRetry = last ? last.reason !== 'not-sent' : isWorking(peer)
+      return isSettled ? last?.reason === 'no-answer' : mayRetry
+    }
+    return this.#isTaken ? [] : candidates.filter(mayAnswer)
   }
 
   /** Corrects the clock, unless a node disagrees or could still be asked. Returns true if a new timestamp would now be right. */
   conclude(candidates: readonly ServicePeer[]): boolean {
-    const reports = [...this.#reports.values()]
-    const [first] = reports
-    if (first === undefined) {
+    if (!this.isOpen) {
       return false
     }
-    const { ended } = this.#log
+    const log = this.#log
+    const [first, second] = this.#reports.values()
+    const isAlone = !second && !log.next(this.findWitnesses(candidates), true)
     const isRight = this.#isClockRight
-    // A node that takes the message without a word may have stored it.
-    const isDisputed =
-      reports.some(({ offsetMs }) => Math.abs(offsetMs - first.offsetMs) > MAX_AGE_MS) ||
-      findReached(ended).some((peerId) => !reports.some((report) => report.peerId === peerId))
-    const isWrong = !isRight && !isDisputed && this.findWitnesses(candidates).length === 0
-    if (isWrong) {
-      this.#clock.adopt(first.offsetMs)
-    } else if (!isRight && ended.some(isStored)) {
+    const report = isRight || this.#isTaken ? undefined : (this.#shared ?? (isAlone && first))
+    if (report) {
+      this.#clock.adopt(report.offsetMs)
+    } else if (!isRight && log.ended.some(isStored)) {
       this.#reports.forEach((_, peer) => peer.demote?.('lacking'))
     }
     this.#reports.clear()
-    return isRight || isWrong
+    return isRight || Boolean(report)
+  }
+
+  /** A report that another one agrees with. */
+  get #shared(): ClockReport | undefined {
+    const reports = [...this.#reports.values()]
+    return reports.find((one) =>
+      reports.some((other) => other !== one && Math.abs(other.offsetMs - one.offsetMs) < MAX_AGE_MS)
+    )
+  }
+
+  /** True if a node has taken the message without a word about its timestamp, and so may have stored it. */
+  get #isTaken(): boolean {
+    return findReached(this.#log.ended.filter((one) => readLeadMs(one) === undefined)).length > 0
   }
 
   /** True if the message was only late, or another push has corrected the clock by now. */

@@ -42,7 +42,7 @@ export function isUnwanted(outcome: PushOutcome): boolean {
 /** Returns the reason that the operator's `validate` has given. */
 export function readReason({ statusDesc = '' }: PushOutcome): string | undefined {
   const [, hex] = NOT_ACCEPTED.exec(statusDesc) ?? []
-  return hex && new TextDecoder().decode(fromHex(hex))
+  return hex && new TextDecoder('utf-8', { ignoreBOM: true }).decode(fromHex(hex))
 }
 
 /** Returns an error if a node says that the timestamp is too far off, and none says that it has stored the message. */
