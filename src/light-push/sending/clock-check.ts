@@ -1,12 +1,12 @@
 import { MAX_AGE_MS } from '../../base/lib/time.ts'
 import { isWorking } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { isStored, readLeadMs } from '../node-texts.ts'
 import type { Sender } from '../options.ts'
 import type { ClockReport, NodeClock, Times } from '../queues/node-clock.ts'
 import type { PushAttempt } from '../result.ts'
 import { findReached } from './attempt.ts'
 import type { AttemptLog } from './attempt-log.ts'
-import { isStored, readLeadMs } from './node-texts.ts'
 
 /** Finds out whose clock is wrong after a node has found a timestamp too far off: the device's, or that node's. */
 export class ClockCheck {

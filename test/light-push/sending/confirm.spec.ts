@@ -168,7 +168,7 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
       }
     }
     const aborted = await push(push3Peer(), aborting, { signal: controller.signal })
-    expect(aborted).to.include({ status: 'published', stored: 'unknown', error: reason })
+    expect(aborted).to.include({ status: 'unknown', stored: 'unknown', error: reason })
   })
 
   it('stops if the light node is closed', async () => {

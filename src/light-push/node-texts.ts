@@ -1,9 +1,8 @@
 // Reads what our service node says about a message, beyond its status code.
 
-import { fromHex, toHex } from '../../base/lib/bytes.ts'
-import { NotStoredError } from '../../errors.ts'
-import type { PushOutcome } from '../result.ts'
-import type { EncodedMessage } from './encoded-message.ts'
+import { fromHex, toHex } from '../base/lib/bytes.ts'
+import { NotStoredError } from '../errors.ts'
+import type { PreparedMessage, PushOutcome } from './result.ts'
 
 /** A request id with this ending asks the node to refuse a message that it can't store because of its timestamp, instead of relaying it. */
 export const MUST_STORE = '+store'
@@ -48,7 +47,7 @@ export function readReason({ statusDesc = '' }: PushOutcome): string | undefined
 /** Returns an error if a node says that the timestamp is too far off, and none says that it has stored the message. */
 export function findClockError(
   attempts: readonly PushOutcome[],
-  message: EncodedMessage
+  message: { readonly info: PreparedMessage; readonly hasChosenTime: boolean }
 ): NotStoredError | undefined {
   const [report] = attempts.flatMap(({ statusDesc = '' }) => NOT_STORED.exec(statusDesc)?.[1] ?? [])
   if (report === undefined || attempts.some(isStored)) {
