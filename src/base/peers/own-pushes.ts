@@ -6,7 +6,7 @@ import type { StoredMessage } from '../message/message.ts'
 /** A message that a node has accepted from us. */
 export type OwnPush = Pick<
   StoredMessage,
-  'contentTopic' | 'pubsubTopic' | 'messageHash' | 'timestamp' | 'ephemeral'
+  'contentTopic' | 'pubsubTopic' | 'messageHash' | 'timestamp' | 'ephemeral' | 'meta'
 >
 
 /** By the service peers of the light node. */

@@ -54,6 +54,7 @@ interface Pushed {
   /** The size of the payload that is kept. */
   readonly bytes: number
   readonly isOwn: boolean
+  readonly hasMeta: boolean
   tries: number
 }
 
@@ -74,8 +75,10 @@ export class FollowNews {
 
   /** Forgets the messages that were found or given up, and says whether any are left. */
   hasAny(): boolean {
-    for (const [key, { timestamp, tries }] of this.#pushed) {
-      if (!this.#window.lacks(key, timestamp) || tries >= MAX_TRIES) {
+    for (const [key, { timestamp, tries, hasMeta }] of this.#pushed) {
+      // go-waku's store drops `meta`, and so shows the message under another hash.
+      const isShown = (): boolean => hasMeta && tries > 0 && this.#window.hasTime(timestamp)
+      if (!this.#window.lacks(key, timestamp) || tries >= MAX_TRIES || isShown()) {
         this.#forget(key)
       }
     }
@@ -173,8 +176,9 @@ export class FollowNews {
     const isKept = this.#bytes + size <= MAX_PUSHED_BYTES
     const bytes = isKept ? size : 0
     this.#bytes += bytes
+    const hasMeta = Boolean(message.meta?.length)
     const kept = isKept ? (message as StoredMessage) : undefined
-    this.#pushed.set(key, { timestamp, message: kept, bytes, isOwn, tries: 0 })
+    this.#pushed.set(key, { timestamp, message: kept, bytes, isOwn, hasMeta, tries: 0 })
     if (this.#pushed.size > MAX_PUSHED) {
       this.#forget(this.#pushed.keys().next().value as string)
     }

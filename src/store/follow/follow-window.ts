@@ -68,6 +68,10 @@ export class FollowWindow {
     return timestamp >= this.start && !this.has(key)
   }
 
+  hasTime(time: bigint): boolean {
+    return [...this.#known.values()].some(({ timestamp }) => timestamp === time)
+  }
+
   /** The number of known messages from a time on. */
   countFrom(from: bigint): number {
     let count = 0
