@@ -149,11 +149,11 @@ describe('the history viewer [slow]', () => {
     expect(await page.locator('#send input').inputValue()).to.equal('hello')
   })
 
-  it('keeps the text of a message that is published but not stored', async () => {
+  it("posts although the device's clock is wrong", async () => {
     await open(0, { now: () => BigInt(Date.now() + 60_000) * 1_000_000n })
     await send('hello')
-    await says('Your message was sent, but may not appear in the history.')
-    expect(await page.locator('#send input').inputValue()).to.equal('hello')
+    await shows(['hello'])
+    expect(await page.locator('#send input').inputValue()).to.equal('')
   })
 
   it('needs no file outside its folder', () => {

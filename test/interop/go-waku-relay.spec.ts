@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
+import { toHex } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
 import { METADATA_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
@@ -137,11 +138,11 @@ describe('go-waku: relay', () => {
     it('difference: accepts messages that are an hour old, which our archive rejects', async () => {
       const { go, pushToOurs, readOurs } = await joinPair('tcp', 'our node')
       const contentTopic = freshTopic()
-      const [old, recent] = await publishAll(pushToOurs, [
-        { contentTopic, payload: Uint8Array.of(1), timestamp: now() - 3_600_000_000_000n },
-        { contentTopic, payload: Uint8Array.of(2) }
-      ])
-      await go.archived([old?.hash ?? '', recent?.hash ?? ''])
+      const timestamp = now() - 3_600_000_000_000n
+      const old = await pushToOurs.push({ contentTopic, payload: Uint8Array.of(1), timestamp })
+      expect([old.status, old.error?.code]).to.deep.equal(['unknown', 'ERR_NOT_STORED'])
+      const [recent] = await publishAll(pushToOurs, [{ contentTopic, payload: Uint8Array.of(2) }])
+      await go.archived([toHex(old.messageHash!), recent?.hash ?? ''])
       expect(await read(readOurs, contentTopic)).to.deep.equal([recent?.hash])
     })
 

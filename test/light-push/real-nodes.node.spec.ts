@@ -138,16 +138,18 @@ describe('a push to our service node', () => {
     it('believes two nodes that agree against a third', async () => {
       const services = [await serve(-HOUR_MS), await serve(HOUR_MS), await serve(HOUR_MS)]
       expect(await push(await connect(...services))).to.include({ status: 'published' })
-      expect(services[0]!.messageCount()).to.equal(0)
+      const [first, ...others] = services.map((service) => service.messageCount())
+      expect([first, others.toSorted()]).to.deep.equal([0, [0, 1]])
     })
 
     it('drops the correction when the node agrees with the device again', async () => {
       let aheadMs = HOUR_MS
-      const node = await connect(await serve(() => aheadMs))
+      const service = await serve(() => aheadMs)
+      const node = await connect(service)
       await push(node)
       aheadMs = 0
       const { status, timestamp } = await push(node)
-      expect(status).to.equal('published')
+      expect([status, service.messageCount()]).to.deep.equal(['published', 2])
       expect(Number(timestamp) / 1e6).to.be.closeTo(Date.now(), 60_000)
     })
 

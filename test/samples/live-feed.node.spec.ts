@@ -435,7 +435,7 @@ describe('the live feed in React [slow]', () => {
     let isRefusing = true
     const service = await open(0, {
       authorize: ({ action }) => action !== 'push' || !isRefusing,
-      now: () => BigInt(Date.now() + 60_000) * 1_000_000n
+      standalone: false
     })
     await call('connect', service.address)
     await post('hello')
@@ -446,7 +446,7 @@ describe('the live feed in React [slow]', () => {
     await call('connect', service.address)
     await post('hello')
     await tab.getByText('Your post may be lost').waitFor()
-    expectLogged(/check this device's clock/)
+    expectLogged(/No peers for topic/)
     expect([await draft(), await tab.getByRole('alert').count()]).to.deep.equal(['hello', 1])
   })
 })

@@ -101,14 +101,14 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
   })
 
   it("needs no further request once the device's clock is set right", async () => {
-    const { world, push } = await start(1)
+    const { world, push, countStored } = await start(1)
     await push()
     world.apply({ kind: 'step', errorMs: -60_000 })
-    expect((await push()).attempts).to.have.length(1)
+    expect([(await push()).attempts.length, countStored()]).to.deep.equal([1, 2])
   })
 
   it('keeps the order of a burst with a slow prover', async () => {
-    const { world, node } = await start(2)
+    const { world, node, countStored } = await start(2)
     const proof = () => world.clock.sleep(700).then(() => Uint8Array.of(1))
     const lightPush = new LightPushClient(node)
     const burst = Array.from({ length: 30 }, () =>
@@ -119,6 +119,7 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
     expect(times)
       .to.deep.equal(times.toSorted((a, b) => Number(a! - b!)))
       .and.not.include(0n)
+    expect(countStored()).to.equal(30)
   })
 
   for (const [reportsClock, status] of [

@@ -66,7 +66,9 @@ describe('what a channel owes to the writer', () => {
     const chat = await openWith(world, { maxEntries: 4, maxFinished: 2 })
     const ids = await sendAll(world, chat, numbered('text', 20))
     await world.pass(10 * SECOND)
-    expect(statusesOf(chat)).to.deep.equal(ids.map(() => 'published'))
+    expect(chat.messages.map(({ status, reason }) => [status, reason])).to.deep.equal(
+      ids.map(() => ['unknown', 'unconfirmed'])
+    )
     expect(await world.browser.outbox.entries()).to.have.length.at.most(6)
     const error = await world.failure(chat.flush({ timeoutMs: SECOND }))
     expect(error).to.have.property('ids').with.members(ids)
