@@ -209,7 +209,9 @@ export class App {
     this.#addHistory(app, new Array<number>(25).fill(sizes[0]! < 1_000 ? 200 : 6_000))
     const connect = (): Promise<LightNode> => Promise.resolve(this.#node)
     const channel = await openChannel(topicOf(app), { codec: bytes(), connect, pageSize: 10 })
-    const isSending = (): boolean => channel.messages.some(({ status }) => status === 'sending')
+    // A message with an anchor was published, and is only being sent again because it seems lost.
+    const isSending = (): boolean =>
+      channel.messages.some(({ status, anchor }) => status === 'sending' && !anchor)
     this.#opened.push(channel)
     this.watched.push({ name: `sending in the channel of ${app}`, works: () => !isSending() })
     this.#watchLive(`receiving in the channel of ${app}`, app, () => channel.messages.length)

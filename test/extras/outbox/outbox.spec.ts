@@ -370,7 +370,7 @@ describe('createOutbox', () => {
   })
 
   describe('restamp', () => {
-    it('resends a message that another store node lacks five times with growing pauses, each time after its old copy', async () => {
+    it('resends a message that another store node lacks five times with growing pauses, and then gives up', async () => {
       const outbox = await create(new Tab(), {
         confirm: 'stored',
         restamp: true,
@@ -379,12 +379,12 @@ describe('createOutbox', () => {
       const states = statesOf(outbox)
       const { id } = await outbox.enqueue({ ...text('one'), meta: Uint8Array.of(7) })
       await world.clock.pass(2 * 3_600_000)
-      const hashes = world.departures.map(({ hash }) => hash)
-      const copies = world.departures.filter(({ hash }, index) => hashes.indexOf(hash) === index)
-      const pauses = copies.slice(1).map(({ atMs }, index) => atMs - copies[index]!.atMs)
+      const pauses = world.departures
+        .slice(1)
+        .map(({ atMs }, index) => atMs - (world.departures[index]?.atMs ?? 0))
       expect(pauses).to.have.length(5)
       expect(pauses).to.deep.equal([...pauses].sort((a, b) => a - b))
-      expect(hashes).to.deep.equal(copies.flatMap(({ hash }) => [hash, hash]).slice(0, -1))
+      expect(new Set(world.departures.map(({ hash }) => hash)).size).to.equal(6)
       expect(entryOf(outbox, id)).to.include({ state: 'unknown', reason: 'absent' })
       expect(states.get(id)?.slice(0, 3)).to.deep.equal(['queued', 'sending', 'published'])
       expect(states.get(id)?.slice(-2)).to.deep.equal(['sending', 'unknown'])
@@ -401,20 +401,29 @@ describe('createOutbox', () => {
       await world.clock.pass(3_600_000)
       expect(entryOf(outbox, id)).to.include({ state: 'unknown', reason: 'absent' })
       expect(entryOf(outbox, id).detail).to.contain('clock')
-      expect(entryOf(outbox, id).sent).to.have.length(6)
+      expect(world.pushCount).to.equal(6)
     })
 
-    it('makes no second copy if a node stores the old one, whose timestamp was ahead', async () => {
-      const outbox = await create(new Tab(), {
-        confirm: 'stored',
-        restamp: true,
-        clock: wrongClock(world, 35_000)
+    for (const [aheadMs, copies] of [
+      [35_000, 1],
+      [-35_000, 2]
+    ] as const) {
+      it(`repeats the old copy after a reload, and stores one message if the clock was ${aheadMs} ms ahead`, async () => {
+        const clock = wrongClock(world, aheadMs)
+        const options = { confirm: 'stored', restamp: true, clock } as const
+        const before = await create(new Tab(), options)
+        const { id } = await before.enqueue(text('one'))
+        await world.clock.pass(500)
+        await before.close()
+        if (aheadMs < 0) clock.correct()
+        await world.clock.pass(30_000)
+        const outbox = await create(new Tab(), options)
+        await world.clock.pass(600_000)
+        expect(world.departures[1]!.hash).to.equal(world.departures[0]!.hash)
+        expect(entryOf(outbox, id).state).to.equal('stored')
+        expect([entryOf(outbox, id).sent.length, world.archive.size]).to.deep.equal([copies, 1])
       })
-      const { id } = await outbox.enqueue(text('one'))
-      await world.clock.pass(3_600_000)
-      expect(entryOf(outbox, id).state).to.equal('stored')
-      expect(entryOf(outbox, id).sent).to.have.length(1)
-    })
+    }
 
     it('ends as stored if the node that accepted a message says so, and there is no other', async () => {
       world.hasOtherStore = false
