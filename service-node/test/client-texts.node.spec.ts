@@ -4,7 +4,7 @@ import { fromStatus } from '../../src/base/peers/events/results.ts'
 import {
   ARCHIVE_FAILURES,
   BUDGET_LIMITS,
-  describeUnstored,
+  describeStorage,
   REFUSAL_KINDS,
   REFUSALS,
   SUBSCRIPTION_LIMITS
@@ -77,10 +77,10 @@ describe('the texts that clients match', () => {
       criteria: 'peer has reached maximum number of filter criteria',
       subscribers: 'node has reached maximum number of subscriptions'
     })
-    expect(describeUnstored({ lead: 24_500_000_000n })).to.equal(
+    expect(describeStorage({ lead: 24_500_000_000n })).to.equal(
       "not stored: the timestamp is 25 s ahead of the node's clock"
     )
-    expect(describeUnstored({ lead: -30_000_000_000n })).to.equal(
+    expect(describeStorage({ lead: -30_000_000_000n })).to.equal(
       "not stored: the timestamp is 30 s behind the node's clock"
     )
   })

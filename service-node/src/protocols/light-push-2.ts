@@ -8,7 +8,7 @@ import {
 } from 'waku-light/wire'
 import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
-import { describeUnstored, MUST_STORE, REFUSAL_KINDS } from '../client-texts.ts'
+import { describeStorage, MUST_STORE, REFUSAL_KINDS } from '../client-texts.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
@@ -56,7 +56,7 @@ async function answer(
     const mustStore = requestId.endsWith(MUST_STORE)
     const outcome = await config.publish(pubsubTopic, message, encoded, caller, mustStore)
     return outcome.status === 'published'
-      ? { requestId, isSuccess: true, info: describeUnstored(outcome) ?? 'OK' }
+      ? { requestId, isSuccess: true, info: describeStorage(outcome) ?? 'OK' }
       : refuse(requestId, 'not_published_to_any_peer')
   } catch (error) {
     if (error instanceof Refusal) {
