@@ -236,34 +236,53 @@ describe('a push to our service node', () => {
     })
   })
 
-  it('is not sent again by a channel after the operator has removed it', async () => {
-    let aheadMs = 0
-    const services = [await serve(() => aheadMs), await serve(() => aheadMs)]
-    const file = join(resources.directory(), 'author.db')
-    const open = async (...listed: ServiceNode[]) =>
-      await openChannel(contentTopic, {
-        codec,
-        storage: sqliteStorage(file),
-        connect: () => connect(...listed),
-        clock: () => Date.now() + aheadMs
-      })
-    // Only the second node gets the post, and later knows that it was removed.
-    const visit = await open(services[1]!)
-    const published = Promise.withResolvers<void>()
-    visit.onChange(() => visit.messages[0]?.status === 'published' && published.resolve())
-    const id = await visit.send('spam')
-    await published.promise
-    await visit.close()
-    expect(await services[1]!.remove({ contentTopic })).to.include({ count: 1 })
-
-    aheadMs = HOUR_MS
-    const chat = keep(await open(...services))
-    for (let round = 0; round < 2; round++) {
-      await chat.flush().then(() => expect.fail('flush has resolved'), unlessUnsent)
-      expect(chat.messages[0]!.status).to.equal('unknown')
-      expect(chat.messages[0]!.reason).to.contain('removed')
-      await chat.retry(id)
+  describe('that an operator removes while its author is away', () => {
+    /** Publishes a post at the second of two nodes, and closes the channel before that has confirmed it. */
+    async function post() {
+      let aheadMs = 0
+      const services = [await serve(() => aheadMs), await serve(() => aheadMs)] as const
+      const file = join(resources.directory(), 'author.db')
+      const open = (...listed: ServiceNode[]) =>
+        openChannel(contentTopic, {
+          codec,
+          storage: sqliteStorage(file),
+          connect: () => connect(...listed),
+          clock: () => Date.now() + aheadMs
+        })
+      const visit = await open(services[1])
+      const published = Promise.withResolvers<void>()
+      visit.onChange(() => visit.messages[0]?.status === 'published' && published.resolve())
+      const id = await visit.send('spam')
+      await published.promise
+      await visit.close()
+      async function comeBack() {
+        aheadMs = HOUR_MS
+        return keep(await open(...services))
+      }
+      const count = () => services.map((service) => service.messageCount())
+      return { services, id, comeBack, count }
     }
-    expect(services.map((service) => service.messageCount())).to.deep.equal([0, 0])
+
+    it('is not sent again by a channel, even on a retry', async () => {
+      const { services, id, comeBack, count } = await post()
+      expect(await services[1].remove({ contentTopic })).to.include({ count: 1 })
+      const chat = await comeBack()
+      for (let round = 0; round < 2; round++) {
+        await chat.flush().then(() => expect.fail('flush has resolved'), unlessUnsent)
+        expect(chat.messages[0]!.status).to.equal('unknown')
+        expect(chat.messages[0]!.reason).to.contain('removed')
+        await chat.retry(id)
+      }
+      expect(count()).to.deep.equal([0, 0])
+    })
+
+    it('is not sent again if only the node that got it by relay has removed it', async () => {
+      const { services, comeBack, count } = await post()
+      const [stored] = await new StoreClient(await connect(services[1])).last(criteria, 1)
+      await new LightPushClient(await connect(services[0])).push(stored!) // in place of the relay
+      expect(await services[0].remove({ contentTopic })).to.include({ count: 1 })
+      await (await comeBack()).flush().catch(unlessUnsent)
+      expect(count()).to.deep.equal([0, 1])
+    })
   })
 })

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
+import { Archive } from '../helpers/archive.ts'
 import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
 import { write } from './unequal-writers.ts'
 import type { WorldInit } from './world.ts'
@@ -60,8 +61,9 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
   })
 
   it('lets a channel store each message once, although its clock jumps with the correction', async () => {
-    const { world, network, node } = await start(2)
-    network.delaysMs.set(1, 1_500)
+    const { world, network, node, asked } = await start(2)
+    // The second node lacks the messages at first, so they are still unconfirmed when the clock jumps.
+    network.apart.set(1, { archive: new Archive(), isCutOff: true })
     const chat = await world.waitFor(setting.open(ROOM, node), 10_000)
     await world.waitFor(Promise.all(['a', 'b', 'c'].map((data) => chat.send(data))), 10_000)
     await world.clock.pass(120_000)
@@ -71,6 +73,7 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
     expect(network.archive.rows.filter((row) => row.message.contentTopic === ROOM)).to.have.length(
       3
     )
+    expect(asked(), 'two refusals, and each message once at each node').to.have.length(8)
   })
 
   it('is unknown each time if the second node takes it without a word', async () => {
