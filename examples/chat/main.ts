@@ -71,7 +71,7 @@ async function enterRoom(): Promise<void> {
   room.onChange(() => showStatus(room))
   addEventListener('offline', () => showStatus(room))
   addEventListener('online', () => showStatus(room))
-  enableComposer(room)
+  enableComposer(room, `draft ${JSON.stringify([storage, roomName, key])}`)
   enableInvitation()
   const advice = find('#advice a', HTMLAnchorElement)
   advice.search = String(new URLSearchParams({ room: roomName }))
@@ -122,9 +122,13 @@ function showStatus({ status }: Room): void {
   find('#advice', HTMLElement).hidden = isCutOff || isStorageBroken
 }
 
-function enableComposer(room: Room): void {
+function enableComposer(room: Room, draftName: string): void {
   const form = find('#composer', HTMLFormElement)
   const input = find('#text', HTMLTextAreaElement)
+  const saveDraft = (): void => remember(draftName, input.value)
+  input.value = recall(draftName)
+  input.addEventListener('input', saveDraft)
+  find('#leave', HTMLElement).addEventListener('click', () => remember(draftName, ''))
   form.hidden = false
   const send = async (): Promise<void> => {
     const text = input.value.trim()
@@ -137,6 +141,7 @@ function enableComposer(room: Room): void {
       input.value = text + input.value
       setText('#not-sent', `Could not send your message: ${(error as Error).message}`)
     }
+    saveDraft() // The old draft stays until the room has saved the message.
   }
   form.addEventListener('submit', (event) => {
     event.preventDefault()

@@ -8,8 +8,10 @@ export function recall(name: string): string {
   }
 }
 
+/** An empty value deletes the entry. */
 export function remember(name: string, value: string): void {
   try {
-    localStorage.setItem(`waku-light-chat ${name}`, value)
+    if (value === '') localStorage.removeItem(`waku-light-chat ${name}`)
+    else localStorage.setItem(`waku-light-chat ${name}`, value)
   } catch {}
 }

@@ -326,6 +326,58 @@ describe('the example page [slow]', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
+  it('keeps a draft for each room and name, until it is sent or the room is left', async () => {
+    const page = await join('Ada', first!, 'drafts')
+    const field = page.getByRole('textbox', { name: 'Message', exact: true })
+    const draft = async (): Promise<string> => {
+      await field.waitFor()
+      return await field.inputValue()
+    }
+    const draftAt = async (url: string): Promise<string> => {
+      await page.goto('about:blank') // A new hash alone would not load the page.
+      await page.goto(url)
+      return await draft()
+    }
+    const publicRoom = page.url()
+    const privateRoom = `${publicRoom}#${'Z'.repeat(42)}E`
+    await field.fill('Two\nlines')
+    expect(await draftAt(privateRoom)).to.equal('')
+    await field.fill('A secret')
+    await page.reload()
+    expect(await draft()).to.equal('A secret')
+    expect(await draftAt(publicRoom.replace('Ada', 'Grace'))).to.equal('')
+    expect(await draftAt(publicRoom.replace('drafts', 'other'))).to.equal('')
+    expect(await draftAt(publicRoom)).to.equal('Two\nlines')
+
+    await field.press('Enter')
+    await message(page, 'lines').getByRole('img', { name: STORED }).waitFor()
+    expect(await draftAt(publicRoom)).to.equal('')
+    expect(await draftAt(`${privateRoom}).`)).to.equal('A secret')
+    await page.getByRole('link', { name: 'Leave' }).click()
+    await page.getByLabel('Your name').waitFor()
+    expect(await draftAt(privateRoom)).to.equal('')
+    await page.context().close()
+  })
+
+  it('wraps a long room name on a phone', async () => {
+    const room = 'w'.repeat(40)
+    await publish(room, ['Hello'])
+    const page = await open({ room, node: addressOf(first!) })
+    await page.setViewportSize({ width: 320, height: 568 })
+    const findTooWide = (): Promise<string[]> =>
+      page
+        .locator('html, #join h2, #room-name, #scroller')
+        .evaluateAll((all) =>
+          all.filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.id || one.tagName)
+        )
+    await page.getByLabel('Your name').fill('Ada')
+    expect(await findTooWide()).to.deep.equal([])
+    await page.keyboard.press('Enter')
+    await page.getByText('This is the beginning of').waitFor()
+    expect(await findTooWide()).to.deep.equal([])
+    await page.context().close()
+  })
+
   it('causes no uncaught errors, and loads nothing from elsewhere', () => {
     expect(errors).to.deep.equal([])
     expect(
