@@ -4,6 +4,7 @@ import type * as Y from 'yjs'
 export function bindEditor(editor: HTMLTextAreaElement, text: Y.Text): void {
   let shown = ''
   editor.value = shown
+  editor.autocomplete = 'off' // Otherwise Back refills the field, which would count as typing it all again.
 
   editor.addEventListener('input', () => {
     // Compares whole characters, because half of an emoji cannot be sent.

@@ -3,6 +3,7 @@ import { createLightNode } from 'waku-light/node'
 import * as Y from 'yjs'
 import { cleanName, readNodes } from '../chat/address.ts'
 import { find, setText } from '../chat/dom.ts'
+import { Backup } from './backup.ts'
 import { bindEditor } from './editor.ts'
 import { share } from './share.ts'
 
@@ -29,12 +30,15 @@ if (serviceNodes.length === 0) {
 async function edit(): Promise<void> {
   const editor = find('textarea', HTMLTextAreaElement)
   const doc = new Y.Doc()
+  const topic = `/waku-light-text/1/${encodeURIComponent(name)}/yjs`
+  const storage = ['waku-light-text', ...serviceNodes].join(' ')
   document.title = name
   setText('h1', name)
   bindEditor(editor, doc.getText())
-  await share(doc, `/waku-light-text/1/${encodeURIComponent(name)}/yjs`, {
+  await share(doc, topic, {
     keptMs: KEPT_MS,
-    storage: ['waku-light-text', ...serviceNodes].join(' '),
+    storage,
+    backup: new Backup(`${storage} ${topic}`),
     connect: () => createLightNode({ serviceNodes }),
     onState(state, error) {
       setText('#state', LABELS[state])

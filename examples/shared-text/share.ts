@@ -3,19 +3,21 @@
 import { bytes, type Channel, type ChannelOptions, openChannel } from 'waku-light/channel'
 import { hasErrorCode } from 'waku-light/errors'
 import * as Y from 'yjs'
+import type { Backup } from './backup.ts'
 
 export interface Options extends Pick<ChannelOptions<unknown>, 'connect' | 'storage'> {
   readonly keptMs: number // well below the time for which the nodes keep messages
+  readonly backup?: Backup
   readonly onState: (state: 'Sent' | 'Sending' | 'Offline', error?: Error) => void
 }
 
 /** Keeps a document the same as everybody else's, until it is destroyed. */
 export async function share(doc: Y.Doc, topic: string, init: Options): Promise<Channel<unknown>> {
-  const { keptMs, onState, ...rest } = init
+  const { keptMs, backup, onState, ...rest } = init
   const settings = { ...rest, codec: bytes(), history: 'all', ordered: false } as const
   const channel = await openChannel(topic, settings)
   const applied = new Set<string>()
-  const unsent: Uint8Array[] = []
+  const unsent = backup?.recover() ?? []
   let failure: Error | undefined
   function apply(target: Y.Doc, update: Uint8Array): void {
     try {
@@ -31,8 +33,10 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
     onState(unsent.length > 0 ? 'Sending' : state, failure ?? status.error)
   }
   async function sendEdits(count = unsent.length): Promise<void> {
-    if (count > 0) await channel.send(Y.mergeUpdates(unsent))
+    if (count === 0) return
+    await channel.send(Y.mergeUpdates(unsent))
     unsent.splice(0, count)
+    backup?.save(unsent)
   }
   /** Sends the whole document if a newcomer could not build it from the recent messages. */
   async function sendSnapshot(recent = new Y.Doc()): Promise<void> {
@@ -55,7 +59,13 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
       show()
     }
   }
-  doc.on('update', (update, origin) => origin !== channel && unsent.push(update) && show())
+  for (const update of unsent) apply(doc, update)
+  doc.on('update', (update, origin) => {
+    if (origin === channel) return
+    unsent.push(update)
+    backup?.save(unsent)
+    show()
+  })
   doc.on('destroy', () => void channel.close().catch(console.error))
   channel.onChange(show)
   repeat(sendEdits, 250).catch(console.error)
