@@ -37,7 +37,7 @@ const LAYERS = {
   ],
   'src/extras': [
     ['sqlite/', 'react/', 'key-file/'],
-    ['channel/'],
+    ['channel/', 'post/'],
     ['outbox/', 'resume/', 'sync/', 'files/'],
     ['archive/', 'filter/', 'encryption/', 'networks/'],
     ['lib/']

@@ -29,12 +29,12 @@ export function isStored({ status, statusDesc }: PushOutcome): boolean {
   return status === 'published' && statusDesc === 'stored'
 }
 
-export function isRemoved({ statusDesc = '' }: PushOutcome): boolean {
+export function isRemoved({ statusDesc = '' }: Pick<PushOutcome, 'statusDesc'>): boolean {
   return statusDesc.includes('has removed the message')
 }
 
 /** True if the operator doesn't want the message. */
-export function isUnwanted(outcome: PushOutcome): boolean {
+export function isUnwanted(outcome: Pick<PushOutcome, 'statusDesc'>): boolean {
   return isRemoved(outcome) || NOT_ACCEPTED.test(outcome.statusDesc ?? '')
 }
 

@@ -3,6 +3,7 @@ import { warnOnce } from '../base/lib/input.ts'
 import { MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../base/lib/time.ts'
 import type { WakuMessage } from '../base/message/message.ts'
 import { assertTopic } from '../base/message/topics.ts'
+import { InvalidArgumentError } from '../errors.ts'
 import type { OutgoingMessage } from './options.ts'
 
 const FIELDS = ['contentTopic', 'payload', 'timestamp', 'meta', 'version', 'ephemeral']
@@ -21,6 +22,20 @@ export function assertNoSlip(message: OutgoingMessage, pubsubTopic: string | und
       rateLimitProof: 'return it from a function in the `proof` option'
     })
     toNanoseconds(message.timestamp ?? 0n, 'message.timestamp')
+  }
+}
+
+/**
+ * Refuses data that comes without a codec.
+ *
+ * @throws an {@link InvalidArgumentError}
+ */
+export function assertNoData(message: OutgoingMessage, call: string): void {
+  if (message.payload === undefined && 'data' in message) {
+    throw new InvalidArgumentError(
+      'message.payload',
+      `is missing; to send data, pass a codec, as in ${call}(message, { codec: json() })`
+    )
   }
 }
 

@@ -3,7 +3,7 @@
 import { InvalidArgumentError, MessageTooLargeError } from '../../errors.ts'
 import { whenReady } from '../lib/async/when-ready.ts'
 import { copyBytes } from '../lib/bytes.ts'
-import { assertMethod, isBytes } from '../lib/checks.ts'
+import { assertMethod, assertObject, isBytes } from '../lib/checks.ts'
 import type { Codec, DecodedContent, EncodeContext, EncodedContent } from './codec.ts'
 import type { WakuMessage } from './message.ts'
 import { isSchema } from './schema.ts'
@@ -29,6 +29,23 @@ export function assertCodec(codec: unknown, method: 'encode' | 'decode'): void {
     throw new InvalidArgumentError('codec', 'cannot be a bare schema; pass json(schema)')
   }
   assertMethod('codec', codec, method)
+}
+
+/**
+ * Checks that a message has data for a codec.
+ *
+ * @throws an {@link InvalidArgumentError}
+ */
+export function assertData(message: object, codec: unknown): void {
+  assertCodec(codec, 'encode')
+  assertObject('message', message, '{ contentTopic, data }')
+  // Sending the payload as it is could publish what the app means to encrypt.
+  if (!('data' in message) || (message as Partial<Content>).payload !== undefined) {
+    throw new InvalidArgumentError(
+      'message.data',
+      'is required when you pass a codec, and message.payload must be omitted'
+    )
+  }
 }
 
 /**

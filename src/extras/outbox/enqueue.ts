@@ -15,10 +15,12 @@ import {
 } from '../../base/message/message.ts'
 import { parseContentTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { assertNoSlip } from '../../light-push/slips.ts'
+import { assertNoData, assertNoSlip } from '../../light-push/slips.ts'
 import type { OutboxConfirmation, OutboxEntry, OutboxMessage } from './entry.ts'
 import { assertConfirmation, type OutboxComponents, type OutboxSettings } from './options.ts'
 import type { OutboxKey } from './storage.ts'
+
+const OPTIONS = ['id', 'key', 'ordered', 'pubsubTopic', 'confirm', 'restamp', 'signal', 'codec']
 
 /** How long a key is remembered. */
 const KEY_LIFETIME_MS = 30 * 86_400_000
@@ -26,10 +28,12 @@ const KEY_LIFETIME_MS = 30 * 86_400_000
 /** Options for {@link Outbox.enqueue}. */
 export interface EnqueueOptions {
   /**
-   * The id of the new entry. Defaults to a random id.
+   * The id of the new entry. Defaults to a random id. With a codec, it defaults to the `id` that
+   * readers see.
    *
    * Enqueuing the same message with the same id again returns the existing entry, so your app can
-   * safely repeat the call after a crash.
+   * safely repeat the call after a crash. If a codec encrypts the message, the contents aren't
+   * compared.
    */
   readonly id?: string | undefined
   /**
@@ -66,14 +70,21 @@ export interface EnqueueOptions {
 /** An entry before the storage has assigned its `seq`. */
 export type NewEntry = Omit<OutboxEntry, 'seq'>
 
+/** What the storage gets for a new entry. */
+export interface Addition {
+  readonly entry: NewEntry
+  readonly message: OutboxMessage
+  readonly key: OutboxKey | undefined
+}
+
 /** Checks and copies the arguments of {@link Outbox.enqueue}. */
 export function toEntry(
   given: OutboxMessage,
   options: EnqueueOptions,
   settings: OutboxSettings,
   components: OutboxComponents
-): { entry: NewEntry; message: OutboxMessage; key: OutboxKey | undefined } {
-  assertKnownKeys(options, ['id', 'key', 'ordered', 'pubsubTopic', 'confirm', 'restamp', 'signal'])
+): Addition {
+  assertKnownKeys(options, OPTIONS)
   const { id = createRequestId(), pubsubTopic } = options
   const { confirm = settings.confirm, restamp = settings.restamp } = options
   assertText('id', id)
@@ -131,6 +142,7 @@ export function toEntry(
 
 function copyMessage(given: OutboxMessage): WakuMessage {
   assertObject('message', given)
+  assertNoData(given, 'enqueue')
   const { contentTopic, payload, meta, version, ephemeral } = given
   if ((given as { timestamp?: unknown }).timestamp !== undefined) {
     throw new InvalidArgumentError(

@@ -19,6 +19,7 @@ export type EntryChange = Partial<
     | 'reason'
     | 'statusCode'
     | 'detail'
+    | 'isOperatorsReason'
     | 'nextAttemptAtMs'
     | 'waitingUntilMs'
     | 'needsProof'
@@ -31,6 +32,7 @@ const NO_DETAILS: EntryChange = {
   reason: undefined,
   statusCode: undefined,
   detail: undefined,
+  isOperatorsReason: undefined,
   nextAttemptAtMs: undefined,
   waitingUntilMs: undefined,
   needsProof: undefined,

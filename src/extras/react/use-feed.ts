@@ -41,11 +41,11 @@ const LOOP = 'or options change on every render; store values such as `new Date(
  * )
  * ```
  */
-export function useFeed<T>(
+export function useFeed<T, Input = T>(
   node: LightNode | PromiseLike<LightNode | undefined> | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,
-  options: UseFeedOptions<T>
-): UseFeedResult<T> {
+  options: UseFeedOptions<T, Input>
+): UseFeedResult<T, Input> {
   const [component, setComponent] = useState({})
   const key = describe(criteria, options)
   const given = useNode(node)
@@ -67,7 +67,18 @@ export function useFeed<T>(
       setComponent({}) // A new identity opens another feed.
     }
   })
-  return state
+  const [element, olderRef] = useState<Element | null>(null)
+  const { loadOlder, hasOlder, isLoadingOlder } = state
+  useEffect(() => {
+    if (!element || !hasOlder || isLoadingOlder) {
+      return undefined
+    }
+    // A new observer reports at once, so pages are loaded until the element is out of view.
+    const observer = new IntersectionObserver((all) => all.at(-1)?.isIntersecting && loadOlder())
+    observer.observe(element)
+    return () => observer.disconnect()
+  }, [element, loadOlder, hasOlder, isLoadingOlder])
+  return useMemo(() => Object.freeze({ ...state, olderRef }), [state])
 }
 
 /**

@@ -45,8 +45,16 @@ export class FeedList<T> {
   /** The anchor from which `follow` has last started. */
   #from: string | undefined
   readonly #createdAtMs = monotonicNowWithSleep()
+  /** The listed copy of each message, by id. */
+  #listed: Map<string, DecodedMessage<T>>
+  /** The other copies. One of them is listed if that one is removed. */
+  readonly #unlisted: DecodedMessage<T>[] = []
 
-  constructor(page: ListPage<T>) {
+  /** @param around - the copy at this anchor is listed rather than an older one */
+  constructor(page: ListPage<T>, around: string | undefined) {
+    this.#listed = byId(
+      page.messages.filter((one) => around && !compareAnchors(one.anchor, around))
+    )
     this.newer = page.newer || undefined
     this.addOlder(page)
   }
@@ -55,7 +63,7 @@ export class FeedList<T> {
   addOlder(page: ListPage<T>): void {
     const [oldest] = this.messages
     const older = page.messages.filter((one) => !oldest || byHistoryOrder(one, oldest) < 0)
-    this.messages = Object.freeze([...older, ...this.messages])
+    this.messages = Object.freeze([...older.filter(this.#admit), ...this.messages])
     this.needsRestart ||= this.#from === this.start && this.#findFrom() === this.start
     this.start = page.start
     this.hasOlder = Boolean(page.older)
@@ -72,25 +80,38 @@ export class FeedList<T> {
   /** Sorts in the messages that belong to the list, and that it lacks. `follow` and a page can bring the same ones. */
   add(found: readonly DecodedMessage<T>[]): void {
     const { messages, start } = this
-    const sorted = found.filter(({ anchor }) => compareAnchors(anchor, start) >= 0)
-    const [first] = sorted.sort(byHistoryOrder)
+    const sorted = found
+      .filter(({ anchor }) => compareAnchors(anchor, start) >= 0)
+      .sort(byHistoryOrder)
+      .filter(this.#admit)
+    const [first] = sorted
     if (first !== undefined) {
       const isBefore = (at: number): boolean => byHistoryOrder(messages[at] ?? first, first) < 0
       const all = [...messages]
       const tail = all.splice(partitionPoint(0, all.length, isBefore)).concat(sorted)
-      const merged = all.concat(
-        tail.sort(byHistoryOrder).filter(({ anchor }, at) => anchor !== tail[at - 1]?.anchor)
-      )
-      this.messages = merged.length > messages.length ? Object.freeze(merged) : messages
+      this.messages = Object.freeze(all.concat(tail.sort(byHistoryOrder)))
     }
+  }
+
+  /** Returns true for the first copy of a message, so that a later one never moves it. */
+  readonly #admit = (copy: DecodedMessage<T>): boolean => {
+    const isListed = (this.#listed.get(copy.id) ?? copy) === copy
+    if (isListed) {
+      this.#listed.set(copy.id, copy)
+    } else {
+      this.#unlisted.push(copy)
+    }
+    return isListed
   }
 
   /** Removes the messages with these hashes. */
   drop(keys: ReadonlySet<string>): void {
-    const kept = this.messages.filter(
-      ({ anchor }) => !keys.has(toHex(readAnchor(anchor).messageHash))
-    )
+    const isKept = ({ anchor }: DecodedMessage): boolean =>
+      !keys.has(toHex(readAnchor(anchor).messageHash))
+    const kept = this.messages.filter(isKept)
     this.messages = kept.length < this.messages.length ? Object.freeze(kept) : this.messages
+    this.#listed = byId(kept)
+    this.add(this.#unlisted.splice(0).filter(isKept))
   }
 
   /** Makes the list start at an anchor, and leaves all that is older to `loadOlder`. */
@@ -99,8 +120,8 @@ export class FeedList<T> {
     const older = [...ledger.held].flatMap(([key, { timestamp }]) => (timestamp < time ? key : []))
     older.forEach((key) => ledger.held.delete(key))
     ledger.doubts = ledger.doubts.filter(({ to }) => to > time + 1n)
-    this.drop(new Set(older))
     this.start = start
+    this.drop(new Set(older))
     this.hasOlder = true
   }
 
@@ -156,6 +177,10 @@ export class FeedList<T> {
 
 export function timeOf(anchor: string): bigint {
   return readAnchor(anchor).timestamp ?? 0n
+}
+
+function byId<T>(messages: readonly DecodedMessage<T>[]): Map<string, DecodedMessage<T>> {
+  return new Map(messages.map((one) => [one.id, one]))
 }
 
 function toEntry({ anchor, pubsubTopic, meta }: DecodedMessage): Entry {

@@ -2,7 +2,7 @@ import { SPREAD, type Spread } from '../../../light-push/sending/spread.ts'
 import { byTopic } from '../../archive/receipts.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import { createSettings, type OutboxComponents } from '../../outbox/options.ts'
-import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
+import { openOutbox } from '../../outbox/outbox.ts'
 import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
 import type { Connection, ConnectionSettings } from './connection.ts'
@@ -64,7 +64,7 @@ export async function startSending(
 }
 
 /** Overwrites the texts that the outbox drops when their deletion has left. */
-function scrubWithdrawn(outbox: Outbox, { archive }: Stores): void {
+function scrubWithdrawn(outbox: DurableOutbox, { archive }: Stores): void {
   outbox.onChange(({ entry }) => {
     if (entry.isCancelled && outbox.list().some(isDeletion)) {
       archive.scrub?.().catch(() => {}) // Retention tries again.
@@ -73,7 +73,7 @@ function scrubWithdrawn(outbox: Outbox, { archive }: Stores): void {
 }
 
 /** Tells the outbox when the clock is corrected, when the storage works again, and when a tab may have crashed before it reported a change. */
-function keepOutboxCurrent(outbox: Outbox, tabs: TabGroup, stores: Stores): void {
+function keepOutboxCurrent(outbox: DurableOutbox, tabs: TabGroup, stores: Stores): void {
   let { leader, state } = tabs
   tabs.onChange(() => {
     if (tabs.state.clockSkewMs !== state.clockSkewMs) {

@@ -1,7 +1,7 @@
-import { Pauses } from '../../../base/lib/async/backoff.ts'
-import { delay } from '../../../base/lib/async/deadline.ts'
-import { isHidden, onOnline } from '../../../base/lib/listeners.ts'
-import { requestLock, type TabLocks } from '../../lib/locks.ts'
+import { Pauses } from '../../base/lib/async/backoff.ts'
+import { delay } from '../../base/lib/async/deadline.ts'
+import { isHidden, onOnline } from '../../base/lib/listeners.ts'
+import { requestLock, type TabLocks } from './locks.ts'
 
 const ANSWER_TIMEOUT_MS = 1_000
 /** Pause after an answer. */
@@ -13,12 +13,12 @@ const MAX_MISSED_WHILE_HIDDEN = 8
 const MAX_EXTRA_MISSED = 60
 const RETRY_MS = 1_000
 
-export interface ElectionInit {
+export interface ElectionInit<T = void> {
   /** Name of the lock that the leading tab holds. */
   readonly name: string
-  readonly locks: TabLocks | undefined
+  readonly locks: Pick<TabLocks, 'request'> | undefined
   /** Does the leader's work until the signal is aborted. */
-  readonly lead: (signal: AbortSignal) => Promise<void>
+  readonly lead: (signal: AbortSignal) => Promise<T>
   /** Asks the leading tab to show that its timers and its storage work. */
   readonly ping: () => void
   /** How often a leading tab has shown so far that this one would not do better. */
@@ -33,42 +33,47 @@ export interface ElectionInit {
 
 /** Makes this tab the leader whenever no other tab leads, or when the leading tab does not work. */
 export async function runElection(init: ElectionInit): Promise<void> {
+  while (!init.signal.aborted) {
+    await leadOnce(init)
+      .catch(() => delay(RETRY_MS, init.signal)) // The lock was stolen.
+      .catch(() => {})
+  }
+}
+
+/** Runs one term of {@link runElection}. Rejects if another tab takes the lead. */
+export async function leadOnce<T>(init: ElectionInit<T>): Promise<T> {
   const { name, locks, lead, onWaiting, signal } = init
-  while (!signal.aborted) {
-    const unfit = new AbortController()
-    const waiting = new AbortController()
-    const hold = async (options: Parameters<TabLocks['request']>[1]): Promise<void> => {
-      const ended = new AbortController()
-      try {
-        await requestLock(locks, name, options, async () => {
-          waiting.abort()
-          await lead(AbortSignal.any([signal, ended.signal]))
-        })
-      } finally {
-        ended.abort() // Another tab may have taken the lock while `lead` goes on.
-      }
-    }
-    const watching = AbortSignal.any([signal, waiting.signal])
-    const takeOver = (): void => unfit.abort()
-    detectFrozenLeader(init, watching).then(takeOver, () => {})
-    onWaiting(takeOver)
+  const unfit = new AbortController()
+  const waiting = new AbortController()
+  const hold = async (options: Parameters<TabLocks['request']>[1]): Promise<T> => {
+    const ended = new AbortController()
     try {
-      await hold({ signal: AbortSignal.any([signal, unfit.signal]) }).catch(async (error) => {
-        if (waiting.signal.aborted || !unfit.signal.aborted) {
-          throw error
-        }
-        await hold({ steal: true })
+      return await requestLock(locks, name, options, async () => {
+        waiting.abort()
+        return await lead(AbortSignal.any([signal, ended.signal]))
       })
-    } catch {
-      await delay(RETRY_MS, signal).catch(() => {}) // The lock was stolen.
+    } finally {
+      ended.abort() // Another tab may have taken the lock while `lead` goes on.
     }
+  }
+  const takeOver = (): void => unfit.abort()
+  detectFrozenLeader(init, AbortSignal.any([signal, waiting.signal])).then(takeOver, () => {})
+  onWaiting(takeOver)
+  try {
+    return await hold({ signal: AbortSignal.any([signal, unfit.signal]) })
+  } catch (error) {
+    if (waiting.signal.aborted || !unfit.signal.aborted) {
+      throw error
+    }
+    return await hold({ steal: true })
+  } finally {
     waiting.abort()
   }
 }
 
 /** Resolves when this tab should take over. */
 async function detectFrozenLeader(
-  { ping, answers, storageMs }: ElectionInit,
+  { ping, answers, storageMs }: ElectionInit<unknown>,
   signal: AbortSignal
 ): Promise<void> {
   const pauses = new Pauses()

@@ -1,0 +1,210 @@
+import { type Cancel, every } from '../../base/lib/async/clock.ts'
+import { whenReady, withCatch } from '../../base/lib/async/when-ready.ts'
+import { assertKnownKeys } from '../../base/lib/checks.ts'
+import { isOffline } from '../../base/lib/listeners.ts'
+import { toDate } from '../../base/lib/time.ts'
+import { decodeContent } from '../../base/message/content.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { FEED_ORIGINS, type FeedOrigin } from '../../store/feed/create-feed.ts'
+import type { FeedState } from '../../store/feed/types.ts'
+import { createPost, type Post } from './post.ts'
+import { findQueue, PostQueue } from './post-queue.ts'
+import type { PendingPost, PosterOptions, PosterState, PostOptions } from './types.ts'
+
+/** How long a stored post waits for a working feed to list it, which is two polls. The operator may have removed it. */
+const LISTING_MS = 30_000
+
+export const NOTHING_PENDING: PosterState<never> = /* @__PURE__ */ Object.freeze({
+  pending: /* @__PURE__ */ Object.freeze([]),
+  error: undefined
+})
+
+/** What a hook keeps when its feed is replaced, as it is when the light node arrives. */
+export class PosterMemory {
+  /** With `storage: false`, the posts that wait for a light node. */
+  early = new PostQueue(false)
+  /** By the codec's `keyId`, what posts decode to. */
+  readonly contents = new Map<string | undefined, WeakMap<Post, Content>>()
+}
+
+type Content = { readonly data: unknown } | 'decoding' | 'undecodable'
+
+interface Row<T> {
+  readonly queue: PostQueue
+  shown?: PendingPost<T>
+}
+
+/** @throws an {@link InvalidArgumentError} unless it is one of our feeds */
+export function findOrigin(feed: { readonly loadOlder: object }): FeedOrigin {
+  const origin = FEED_ORIGINS.get(feed?.loadOlder)
+  if (origin === undefined) {
+    throw new InvalidArgumentError('feed', 'must be the result of createFeed or useFeed')
+  }
+  return origin
+}
+
+/** The posts on a feed's topics that it doesn't list yet. It sends nothing itself. */
+export class PendingList<T> {
+  readonly #origin: FeedOrigin
+  readonly #isSaved: boolean
+  /** New posts go to the last one. */
+  readonly #queues: readonly PostQueue[]
+  readonly #contents: WeakMap<Post, Content>
+  /** A stored post leaves its queue, but stays here until the feed lists it. */
+  readonly #rows = new Map<Post, Row<T>>()
+  readonly #done = new WeakSet<Post>()
+  #feed: FeedState<unknown> | undefined
+  #ids: ReadonlySet<string> | undefined
+  #state: PosterState<T> = NOTHING_PENDING
+
+  /** Does no I/O, because React may discard a render. */
+  constructor(origin: FeedOrigin, options: PosterOptions, memory = new PosterMemory()) {
+    const { storage } = options ?? {}
+    if (storage !== false && (typeof storage !== 'string' || storage === '')) {
+      const problem = 'must be a name for this network and account, or false to save nothing'
+      throw new InvalidArgumentError('storage', problem)
+    }
+    assertKnownKeys(options, ['storage'])
+    const peers = origin.store?.servicePeers
+    const owner = storage || peers
+    if (!owner && memory.early.sender.peers) {
+      memory.early = new PostQueue(false)
+    }
+    const { early, contents } = memory
+    const hasEarly = !storage && (early.sender.peers ?? peers) === peers
+    this.#origin = origin
+    this.#isSaved = storage !== false
+    this.#queues = [...(hasEarly ? [early] : []), ...(owner ? [findQueue(owner)] : [])]
+    this.#contents = contents.get(origin.codec.keyId) ?? new WeakMap()
+    contents.set(origin.codec.keyId, this.#contents)
+  }
+
+  readonly post = async (data: unknown, options?: PostOptions): Promise<void> => {
+    const queue = this.#queues.at(-1) as PostQueue
+    queue.sender.use(this.#origin.store)
+    await queue.add(createPost(this.#origin, queue.sender, data, options))
+  }
+
+  /** Loads the saved posts, and calls a listener when `select` may have another result. Returns a function that stops that. */
+  readonly watch = (listener: () => void): (() => void) => {
+    const { store } = this.#origin
+    const timers = new Map<Post, Cancel>()
+    const expire = (post: Post): void => {
+      if (!this.#rows.has(post) || (this.#feed?.status === 'ready' && !this.#feed.error)) {
+        timers.get(post)?.()
+        timers.delete(post)
+        this.#rows.delete(post)
+        listener()
+      }
+    }
+    const update = (): void => {
+      listener()
+      for (const post of this.#rows.keys()) {
+        if (post.entry?.state === 'stored' && !timers.has(post)) {
+          timers.set(
+            post,
+            every(LISTING_MS, () => expire(post))
+          )
+        }
+      }
+    }
+    const ended = new AbortController()
+    for (const event of ['online', 'offline']) {
+      globalThis.addEventListener?.(event, update, { signal: ended.signal })
+    }
+    const stops = [store?.servicePeers.onChange?.(update), () => ended.abort()]
+    for (const queue of this.#queues) {
+      queue.sender.use(store)
+      stops.push(queue.changes.add(update))
+      if (this.#isSaved) {
+        queue.open().catch(() => {}) // A logout has come in between.
+      }
+    }
+    return () => [...stops, ...timers.values()].forEach((stop) => stop?.())
+  }
+
+  /** Returns the posts that this state of the feed lacks, as the same object until they change. */
+  select(feed: FeedState<unknown>): PosterState<T> {
+    const { contentTopics = [] } = this.#origin.criteria
+    this.#ids = feed.messages === this.#feed?.messages ? this.#ids : undefined
+    this.#feed = feed
+    for (const queue of this.#queues) {
+      for (const post of queue.posts) {
+        const isOurs =
+          contentTopics.includes(post.contentTopic) ||
+          post.contentTopic === (contentTopics[0] ?? '')
+        if (isOurs && !this.#rows.has(post) && !this.#done.has(post)) {
+          this.#rows.set(post, { queue })
+        }
+      }
+    }
+    const pending = [...this.#rows].flatMap(([post, row]) => this.#show(post, row, feed) ?? [])
+    const { error } = this.#queues.at(-1) as PostQueue
+    const before = this.#state.pending
+    const isSame =
+      pending.length === before.length && pending.every((one, at) => one === before[at])
+    if (!isSame || error !== this.#state.error) {
+      this.#state = Object.freeze({ pending: Object.freeze(pending), error })
+    }
+    return this.#state
+  }
+
+  #show(post: Post, row: Row<T>, feed: FeedState<unknown>): PendingPost<T> | undefined {
+    const { key, aliases = [], error, given } = post
+    const { queue, shown } = row
+    const ids = (this.#ids ??= new Set(feed.messages.map(({ id }) => id)))
+    if (ids.has(key) || aliases.some((id) => ids.has(id))) {
+      this.#done.add(post)
+      queue.confirm(post)
+    }
+    const decoded = this.#decode(post, queue)
+    if (post.isGone || this.#done.has(post) || !mayBeListed(post, feed, decoded)) {
+      this.#rows.delete(post)
+      return undefined
+    }
+    const isOwn = given?.keyId === this.#origin.codec.keyId && (post.message ?? error ?? shown)
+    const content = typeof decoded === 'object' ? decoded : isOwn && given
+    const isOnline = this.#origin.store?.servicePeers.isConnected && !isOffline()
+    const status = error ? 'failed' : isOnline ? 'sending' : 'waiting'
+    const next = content && { key, data: content.data as T, status, error }
+    if (
+      next &&
+      (!shown ||
+        Object.entries(next).some(([name, value]) => !Object.is(value, Reflect.get(shown, name))))
+    ) {
+      const actions = { retry: () => queue.retry(post), discard: () => queue.discard(post) }
+      row.shown = Object.freeze({ ...actions, ...shown, ...next }) as PendingPost<T>
+    }
+    return row.shown
+  }
+
+  /** Decodes a post once. A post that was written with another key is sent without being shown. */
+  #decode(post: Post, queue: PostQueue): Content | undefined {
+    const { message } = post
+    const contents = this.#contents
+    if (message !== undefined && !contents.has(post)) {
+      const decoding = withCatch(
+        () => decodeContent(this.#origin.codec, message, false),
+        () => 'undecodable' as const
+      )
+      contents.set(post, 'decoding')
+      const storing = whenReady(decoding, (content) => contents.set(post, content))
+      void (storing instanceof Promise && storing.then(() => queue.changes.emit()))
+    }
+    return contents.get(post)
+  }
+}
+
+/** False for a stored post that the feed isn't about to list. */
+function mayBeListed(
+  { entry }: Post,
+  feed: FeedState<unknown>,
+  content: Content | undefined
+): boolean {
+  if (entry?.state !== 'stored') {
+    return true
+  }
+  const startMs = feed.hasOlder ? (feed.messages[0]?.time ?? 0) : 0
+  const isOlder = entry.sent.every(({ timestamp }) => toDate(timestamp).getTime() < startMs)
+  return !isOlder && !feed.hasNewer && feed.status !== 'failed' && content !== 'undecodable'
+}

@@ -1,0 +1,108 @@
+import { whenReady } from '../../base/lib/async/when-ready.ts'
+import { createRequestId, toHex } from '../../base/lib/bytes.ts'
+import { assertKnownKeys } from '../../base/lib/checks.ts'
+import { assertCodec } from '../../base/message/content.ts'
+import {
+  DEFAULT_MAX_MESSAGE_BYTES,
+  messageHash,
+  type WakuMessage
+} from '../../base/message/message.ts'
+import {
+  InvalidArgumentError,
+  NotStoredError,
+  RefusedError,
+  RemoteStatusError
+} from '../../errors.ts'
+import { isRemoved, isUnwanted } from '../../light-push/node-texts.ts'
+import type { FeedOrigin } from '../../store/feed/create-feed.ts'
+import { encodeOnce } from '../outbox/encode-entry.ts'
+import { isRetryable, type OutboxEntry } from '../outbox/entry.ts'
+import type { PostSender } from './post-sender.ts'
+import type { PostOptions } from './types.ts'
+
+/** A post on its way to a store node. It has an entry once it is saved, and follows that from then on. */
+export interface Post {
+  /** The id that readers see. It is random until the post is encoded. */
+  key: string
+  /** A post without a valid topic fails, and is shown under the first one of its feed. */
+  readonly contentTopic: string
+  readonly pubsubTopic: string | undefined
+  /** The argument of `post` in this tab, for feeds with the same keys. */
+  readonly given?: { readonly data: unknown; readonly keyId: string | undefined }
+  /** Encodes that argument, unless the post was written in another tab or on an earlier visit. */
+  readonly encode?: () => void | Promise<void>
+  message?: WakuMessage
+  entry?: OutboxEntry
+  /** The ids of its copies at go-waku, whose store drops `meta`. */
+  aliases?: readonly string[]
+  error?: Error | undefined
+  /** Set once a feed has listed it, which proves that it is stored. */
+  isListed?: boolean
+  /** Set once it has been discarded, removed by an operator, or deleted by a logout. */
+  isGone?: boolean | undefined
+}
+
+/** Creates a post for a feed. Any mistake shows when it is encoded. */
+export function createPost(
+  { criteria: { contentTopics = [], pubsubTopic }, codec }: FeedOrigin,
+  sender: PostSender,
+  data: unknown,
+  options: PostOptions | undefined
+): Post {
+  const [first = '', second] = contentTopics
+  const { contentTopic = second === undefined ? first : '' } = options ?? {}
+  const isValid = contentTopics.includes(contentTopic)
+  const post: Post = {
+    key: createRequestId(),
+    contentTopic: isValid ? contentTopic : first,
+    pubsubTopic,
+    given: { data, keyId: codec.keyId },
+    encode() {
+      assertKnownKeys(options ?? {}, ['contentTopic'])
+      if (!isValid) {
+        throw first
+          ? new InvalidArgumentError(
+              'contentTopic',
+              `must be one of the feed's: ${contentTopics.join(', ')}`
+            )
+          : new InvalidArgumentError(
+              'feed',
+              'has no content topic to post on, or has failed to open'
+            )
+      }
+      assertCodec(codec, 'encode')
+      const maxBytes = sender.peers?.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES
+      const encoding = encodeOnce({ contentTopic, data }, codec, sender.createWrittenAt(), maxBytes)
+      return whenReady(encoding, ({ id = post.key, message }) => {
+        post.key = id
+        post.message = message
+      })
+    }
+  }
+  return post
+}
+
+/** Brings a post up to date with its entry. */
+export function updatePost(post: Post, entry: OutboxEntry): void {
+  const { message } = post
+  post.entry = entry
+  post.error = isRetryable(entry) ? toFailure(entry) : undefined
+  post.isGone ||=
+    entry.isCancelled || (!entry.isOperatorsReason && isRemoved({ statusDesc: entry.detail }))
+  if (message?.meta !== undefined) {
+    post.aliases = entry.sent.map(({ pubsubTopic, timestamp }) =>
+      toHex(messageHash(pubsubTopic, { ...message, timestamp, meta: undefined }))
+    )
+  }
+}
+
+function toFailure({ id, reason, detail, statusCode = 0, isOperatorsReason }: OutboxEntry): Error {
+  if (reason !== 'refused') {
+    return new NotStoredError([id], detail ?? `the outbox has given up (${reason})`)
+  }
+  const answer = { statusCode, statusDesc: detail ?? '', requestId: '', peerId: '' }
+  const error = new RemoteStatusError(answer)
+  return isOperatorsReason || isUnwanted(answer)
+    ? new RefusedError(error, isOperatorsReason && detail)
+    : error
+}
