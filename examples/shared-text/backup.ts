@@ -12,8 +12,10 @@ export class Backup {
 
   /** Takes over the edits that other pages have left. They may have been sent, but Yjs ignores an update that it already has. */
   recover(): Uint8Array[] {
-    const left = Object.entries(localStorage).filter(([key]) => key.startsWith(this.#prefix))
-    const updates = left.map(([, value]) => Uint8Array.from(JSON.parse(value)))
+    const left = Object.entries<string>(localStorage).filter(([key]) =>
+      key.startsWith(this.#prefix)
+    )
+    const updates = left.map(([, value]) => Uint8Array.from(JSON.parse(value) as number[]))
     for (const [key] of left) localStorage.removeItem(key)
     this.save(updates)
     return updates
