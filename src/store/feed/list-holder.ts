@@ -28,6 +28,18 @@ export function toHolder<T>(
   { hasNewer, pageSize, onShort }: HolderInit
 ): Holder {
   const { ledger } = list
+  const findEdge = (): bigint => (list.hasOlder ? timeOf(list.start) : (ledger.oldest ?? MAX_TIME))
+  const findStart: Holder['findStart'] = async (from, findLast, peer) => {
+    const edge = findEdge()
+    // History seemed to end here, but this node may reach further back. A page is enough of that.
+    if (!list.hasOlder && from < edge && (await findLast(edge)) !== undefined) {
+      if (findEdge() !== edge) {
+        return await findStart(from, findLast, peer) // The list has grown meanwhile, perhaps by that very message.
+      }
+      await onShort(list.messages.length === 0 ? undefined : toAnchor(placeAtTime(edge)))
+    }
+    return later(from, edge)
+  }
   return {
     ledger,
     findNewest() {
@@ -35,15 +47,7 @@ export function toHolder<T>(
       const to = hasNewer && list.newer ? timeOf(list.newer) + 1n : MAX_TIME
       return { from: later(from, ledger.findNewest(MAX_LISTED)), to }
     },
-    async findStart(from, findLast) {
-      const edge = list.hasOlder ? timeOf(list.start) : (ledger.oldest ?? MAX_TIME)
-      // History seemed to end here, but this node may reach further back. A page is enough of that.
-      if (!list.hasOlder && from < edge && (await findLast(edge)) !== undefined) {
-        const isEmpty = list.messages.length === 0
-        await onShort(isEmpty ? undefined : toAnchor(placeAtTime(edge)))
-      }
-      return later(from, edge)
-    },
+    findStart,
     accepts(count, { from, page }) {
       const isOldest = page !== undefined && from <= (ledger.oldest ?? from)
       const isAccepted =
