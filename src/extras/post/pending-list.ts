@@ -1,7 +1,7 @@
 import { type Cancel, every } from '../../base/lib/async/clock.ts'
-import { whenReady, withCatch } from '../../base/lib/async/when-ready.ts'
+import { isPromise, withCatch } from '../../base/lib/async/when-ready.ts'
 import { assertKnownKeys } from '../../base/lib/checks.ts'
-import { isOffline } from '../../base/lib/listeners.ts'
+import { isOffline, reportAsync } from '../../base/lib/listeners.ts'
 import { toDate } from '../../base/lib/time.ts'
 import { decodeContent } from '../../base/message/content.ts'
 import { InvalidArgumentError } from '../../errors.ts'
@@ -11,8 +11,9 @@ import { createPost, type Post } from './post.ts'
 import { findQueue, PostQueue } from './post-queue.ts'
 import type { PendingPost, PosterOptions, PosterState, PostOptions } from './types.ts'
 
-/** How long a stored post waits for a working feed to list it, which is two polls. The operator may have removed it. */
+/** A stored post waits this long for the feed, and for this many of its polls. Then the operator must have removed it. */
 const LISTING_MS = 30_000
+const LISTING_POLLS = 3
 
 export const NOTHING_PENDING: PosterState<never> = /* @__PURE__ */ Object.freeze({
   pending: /* @__PURE__ */ Object.freeze([]),
@@ -67,6 +68,7 @@ export class PendingList<T> {
     assertKnownKeys(options, ['storage'])
     const peers = origin.store?.servicePeers
     const owner = storage || peers
+    // Early posts belong to the first light node that follows them, and not to the next user's.
     if (!owner && memory.early.sender.peers) {
       memory.early = new PostQueue(false)
     }
@@ -87,10 +89,10 @@ export class PendingList<T> {
 
   /** Loads the saved posts, and calls a listener when `select` may have another result. Returns a function that stops that. */
   readonly watch = (listener: () => void): (() => void) => {
-    const { store } = this.#origin
+    const { store, reader } = this.#origin
     const timers = new Map<Post, Cancel>()
-    const expire = (post: Post): void => {
-      if (!this.#rows.has(post) || (this.#feed?.status === 'ready' && !this.#feed.error)) {
+    const expire = (post: Post, dueAt: number): void => {
+      if (!this.#rows.has(post) || (reader.updates >= dueAt && !this.#feed?.isPartial)) {
         timers.get(post)?.()
         timers.delete(post)
         this.#rows.delete(post)
@@ -101,9 +103,10 @@ export class PendingList<T> {
       listener()
       for (const post of this.#rows.keys()) {
         if (post.entry?.state === 'stored' && !timers.has(post)) {
+          const dueAt = reader.updates + LISTING_POLLS
           timers.set(
             post,
-            every(LISTING_MS, () => expire(post))
+            every(LISTING_MS, () => expire(post, dueAt))
           )
         }
       }
@@ -150,7 +153,7 @@ export class PendingList<T> {
   }
 
   #show(post: Post, row: Row<T>, feed: FeedState<unknown>): PendingPost<T> | undefined {
-    const { key, aliases = [], error, given } = post
+    const { key, aliases = [], error } = post
     const { queue, shown } = row
     const ids = (this.#ids ??= new Set(feed.messages.map(({ id }) => id)))
     if (ids.has(key) || aliases.some((id) => ids.has(id))) {
@@ -162,18 +165,17 @@ export class PendingList<T> {
       this.#rows.delete(post)
       return undefined
     }
-    const isOwn = given?.keyId === this.#origin.codec.keyId && (post.message ?? error ?? shown)
-    const content = typeof decoded === 'object' ? decoded : isOwn && given
+    // While a post is being encoded, it has no key yet.
+    const hasKey = Boolean(post.message ?? error ?? shown)
+    const given = hasKey && post.given?.keyId === this.#origin.codec.keyId ? post.given : undefined
+    const content = typeof decoded === 'object' ? decoded : given
     const isOnline = this.#origin.store?.servicePeers.isConnected && !isOffline()
     const status = error ? 'failed' : isOnline ? 'sending' : 'waiting'
-    const next = content && { key, data: content.data as T, status, error }
-    if (
-      next &&
-      (!shown ||
-        Object.entries(next).some(([name, value]) => !Object.is(value, Reflect.get(shown, name))))
-    ) {
-      const actions = { retry: () => queue.retry(post), discard: () => queue.discard(post) }
-      row.shown = Object.freeze({ ...actions, ...shown, ...next }) as PendingPost<T>
+    const isSame = shown?.key === key && shown.status === status && shown.error === error
+    if (content && !(isSame && Object.is(shown.data, content.data))) {
+      const retry = (): void => queue.retry(post)
+      const discard = (): void => queue.discard(post)
+      row.shown = Object.freeze({ key, data: content.data as T, status, error, retry, discard })
     }
     return row.shown
   }
@@ -187,9 +189,13 @@ export class PendingList<T> {
         () => decodeContent(this.#origin.codec, message, false),
         () => 'undecodable' as const
       )
-      contents.set(post, 'decoding')
-      const storing = whenReady(decoding, (content) => contents.set(post, content))
-      void (storing instanceof Promise && storing.then(() => queue.changes.emit()))
+      contents.set(post, isPromise(decoding) ? 'decoding' : decoding)
+      if (isPromise(decoding)) {
+        reportAsync(async () => {
+          contents.set(post, await decoding)
+          queue.changes.emit()
+        })
+      }
     }
     return contents.get(post)
   }

@@ -1,6 +1,6 @@
 import { whenReady, withCatch } from '../../base/lib/async/when-ready.ts'
 import { assertText } from '../../base/lib/checks.ts'
-import { Listeners } from '../../base/lib/listeners.ts'
+import { Listeners, reportAsync } from '../../base/lib/listeners.ts'
 import { toError } from '../../base/lib/to-error.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
 import { ClosedError, hasErrorCode } from '../../errors.ts'
@@ -105,28 +105,28 @@ export class PostQueue {
   }
 
   retry(post: Post): void {
-    const { entry, error, isGone } = post
-    if (entry === undefined) {
-      void (error && !isGone && this.add(post))
-    } else if (!isGone) {
+    const { key, entry, error, isGone } = post
+    if (!isGone && entry !== undefined) {
       this.#lock?.takeOver()
       // For an entry that is still being sent, `outbox.retry` would make another copy.
       this.#change((outbox) =>
-        isRetryable(outbox.get(entry.id) ?? entry) ? outbox.retry(entry.id) : outbox.retryNow()
+        isRetryable(outbox.get(key) ?? entry) ? outbox.retry(key) : outbox.retryNow()
       )
+    } else if (!isGone && error !== undefined) {
+      reportAsync(() => this.add(post))
     }
   }
 
+  /** Hides a post at once. It comes back if the storage fails, because it would then still be sent. */
   discard(post: Post): void {
     post.isGone = true
-    this.changes.emit()
-    this.#change(async (outbox) => {
-      post.isGone = await outbox.cancel(post.key, true).then(
-        () => true,
-        () => false
-      )
-      this.#tidy(post)
-    })
+    this.#tidy(post)
+    this.#change((outbox) =>
+      outbox.cancel(post.key, true).catch((error: unknown) => {
+        post.isGone = hasErrorCode(error, 'ERR_CLOSED')
+        this.changes.emit()
+      })
+    )
   }
 
   /** Notes that a feed lists a post, so that it doesn't stay behind as failed. */
@@ -180,11 +180,12 @@ export class PostQueue {
     }
     const opened = outbox ?? (await this.sender.open(memoryStorage(), undefined))
     const track = (entry: OutboxEntry): Promise<void> => this.#track(opened, entry, cleared)
-    opened.onChange(({ entry }) => void track(entry))
+    opened.onChange(({ entry }) => reportAsync(() => track(entry)))
     await Promise.all(opened.list().map(track))
     return opened
   }
 
+  /** Follows a change of an entry. Loads its post, if that is from another tab or an earlier visit. */
   async #track(outbox: DurableOutbox, entry: OutboxEntry, cleared: AbortSignal): Promise<void> {
     const { id: key, contentTopic, pubsubTopic } = entry
     const isNew = !this.#saved.has(key) && entry.state !== 'stored' && !entry.isCancelled
@@ -207,11 +208,12 @@ export class PostQueue {
     }
   }
 
+  /** Lets go of a post that has ended, and reports the change. */
   #tidy(post: Post): void {
-    const { entry, isGone } = post
-    if (entry ? entry.isCancelled || entry.state === 'stored' : isGone) {
+    const { key, entry, isGone } = post
+    if (entry?.isCancelled || entry?.state === 'stored' || (isGone && !this.#saved.has(key))) {
       this.posts.delete(post)
-      this.#saved.delete(post.key)
+      this.#saved.delete(key)
     }
     this.changes.emit()
   }

@@ -1,5 +1,6 @@
 import { useEffect, useMemo, useState, useSyncExternalStore } from 'react'
 import { every, wallNow } from '../../base/lib/async/clock.ts'
+import { reportAsync } from '../../base/lib/listeners.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
@@ -74,7 +75,11 @@ export function useFeed<T, Input = T>(
       return undefined
     }
     // A new observer reports at once, so pages are loaded until the element is out of view.
-    const observer = new IntersectionObserver((all) => all.at(-1)?.isIntersecting && loadOlder())
+    const observer = new IntersectionObserver((all) => {
+      if (all.at(-1)?.isIntersecting) {
+        reportAsync(loadOlder)
+      }
+    })
     observer.observe(element)
     return () => observer.disconnect()
   }, [element, loadOlder, hasOlder, isLoadingOlder])
