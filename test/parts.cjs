@@ -57,9 +57,10 @@ exports.PARTS = [
     ]
   },
   {
-    name: 'outbox',
-    paths: ['test/extras/outbox/'],
+    name: 'outbox and posters',
+    paths: ['test/extras/outbox/', 'test/extras/post/'],
     quick: [
+      'codec',
       'indexed-db',
       'input',
       'light-push',

@@ -31,11 +31,16 @@ describe('the built package [slow]', () => {
       const contents = `export { ${name} } from './dist/extras/react/index.js'`
       const stdin = { contents, resolveDir: fileURLToPath(root) }
       const { outputFiles } = await build({ stdin, bundle: true, format: 'esm', write: false })
-      const parts = ['store/feed', 'extras/channel', 'extras/archive', 'node']
+      const parts = ['store/feed', 'extras/channel', 'extras/archive', 'extras/outbox', 'node']
       return parts.filter((part) => outputFiles[0]!.text.includes(`\n// dist/${part}/`))
     }
     expect(await partsOf('useFeed')).to.deep.equal(['store/feed'])
-    expect(await partsOf('useChannel')).to.deep.equal(['extras/channel', 'extras/archive'])
+    expect(await partsOf('useFeed, usePost')).to.deep.equal(['store/feed', 'extras/outbox'])
+    expect(await partsOf('useChannel')).to.deep.equal([
+      'extras/channel',
+      'extras/archive',
+      'extras/outbox'
+    ])
   })
 
   for (const [subpath, target] of Object.entries(manifest.exports)) {

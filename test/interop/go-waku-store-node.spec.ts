@@ -5,7 +5,8 @@ import { LightPushClient, type OutgoingMessage } from 'waku-light/light-push'
 import { fromHex, text, toHex } from 'waku-light/message'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { createOutbox, isFinished, memoryStorage } from 'waku-light/outbox'
-import { type MessagePage, StoreClient, type WalkOptions } from 'waku-light/store'
+import { createPoster } from 'waku-light/post'
+import { createFeed, type MessagePage, StoreClient, type WalkOptions } from 'waku-light/store'
 import {
   decodeHistoryResponse,
   encodeHistoryQuery,
@@ -254,6 +255,18 @@ describe('go-waku: service node', () => {
       await outbox.enqueue({ contentTopic, payload: Uint8Array.of(1), meta: Uint8Array.of(9) })
       await waitFor('the end of the entry', () => outbox.list().every(isFinished))
       expect(outbox.list()[0]).to.include({ state: 'stored' })
+    })
+
+    it('lists a post without its meta, and the poster recognises it', async () => {
+      const feed = createFeed(store, { contentTopics: [freshTopic()] }, { codec: text() })
+      const poster = createPoster(feed, { storage: false })
+      const counts = new Set<number>()
+      await poster.post('a')
+      const leave = feed.subscribe(({ messages }) => {
+        counts.add(messages.length + poster.getState().pending.length)
+      })
+      await waitFor('the post is listed', () => feed.getState().messages.length).finally(leave)
+      expect([...counts]).to.deep.equal([1])
     })
 
     it('cannot look up hashes, but the client finds them if topic and time are known', async () => {

@@ -64,7 +64,7 @@ try {
   await tab.reload()
   await tab.getByLabel('New post').fill('hydrated')
   assert.deepEqual([await tab.locator('li').allTextContents(), errors], [[NAME], []])
-  assert.deepEqual(await findInScripts('lobby'), ['initialPage', '/vac/waku/'], 'no channel')
+  assert.deepEqual(await findInScripts('lobby'), ['initialPage', '/vac/waku/', 'indexedDB'])
   console.log(NAME)
 } finally {
   server.kill('SIGKILL')

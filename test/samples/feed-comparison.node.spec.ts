@@ -30,7 +30,6 @@ describe('a feed that compares its posts with the nodes, in a browser [slow]', (
     const service = await open(30)
     await call('connect', service.address)
     await shows(texts(10, 30))
-    await tab.locator('form button:enabled').waitFor()
     await tab.evaluate('Object.values(page.seen).forEach((list) => list.splice(0))')
     await skipMinute()
     // A poll lists only the last two posts.

@@ -21,17 +21,17 @@ const APP = `
   import { createFeed } from 'waku-light'
   import { sources, StoreClient } from 'waku-light/store'
   import { encrypted } from 'waku-light/encryption'
-  import { FilterClient } from 'waku-light/filter'
   import { createLightNode } from 'waku-light/node'
-  import { More } from './more'
+  import { Subscription } from '../../src/extras/filter/subscription.ts'
+  import { Posts } from './posts'
 
   const container = document.createElement('div')
   let root
   let props = { room: 'lobby', mode: 'visible' }
   export const calls = { page: 0, subscribe: 0 }
-  for (const [{ prototype }, name] of [[StoreClient, 'page'], [FilterClient, 'subscribe']]) {
-    const method = prototype[name]
-    prototype[name] = function (...args) {
+  for (const [name, { prototype }, key] of [['page', StoreClient, 'page'], ['subscribe', Subscription, 'open']]) {
+    const method = prototype[key]
+    prototype[key] = function (...args) {
       calls[name]++
       return method.apply(this, args)
     }
@@ -107,10 +107,10 @@ const APP = `
   function Scroller({ style }) {
     const feed = useFeed(scope.node, { contentTopics: [scope.topic] }, { codec, pageSize: 10 })
     return (
-      <ul style={{ height: 500, overflow: 'auto', margin: 0, ...style }}>
-        {feed.messages.toReversed().map(({ anchor, data }) => <li key={anchor} style={{ height: 20.43, flex: 'none' }}>{data}</li>)}
-        {feed.hasOlder && <More {...feed} />}
-      </ul>
+      <section style={{ height: 500, overflow: 'auto', ...style }}>
+        <style>{'p { height: 20.43px; flex: none; margin: 0 }'}</style>
+        <Posts feed={feed} />
+      </section>
     )
   }
   export const scroll = (style) => render(<Scroller style={style} />)`
@@ -128,7 +128,7 @@ export function useLiveFeedPage() {
     mkdirSync('.cache', { recursive: true })
     const folder = mkdtempSync('.cache/live-feed-')
     shared.add(() => rmSync(folder, { recursive: true }))
-    writeFileSync(`${folder}/more.tsx`, readSample(FEED_GUIDE, 'IntersectionObserver'))
+    writeFileSync(`${folder}/posts.tsx`, readSample(FEED_GUIDE, 'olderRef'))
     const contents = readSample(FEED_GUIDE, 'LiveFeed') + APP
     // Strict Mode needs the development build of React, which the minified test page would not choose.
     await build({
@@ -173,7 +173,7 @@ export async function open(count: number, options?: ServiceNodeOptions) {
 }
 export const call = (name: string, ...args: unknown[]) =>
   tab.evaluate(`page.${name}(...${JSON.stringify(args)})`)
-const read = async () => (await tab.locator('li').allTextContents()).reverse()
+const read = async () => (await tab.locator('li, section p').allTextContents()).reverse()
 export const shows = (expected: string[]) =>
   waitFor(
     `the list from ${expected[0]} to ${expected.at(-1)}`,

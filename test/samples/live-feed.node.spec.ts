@@ -4,7 +4,7 @@ import * as React from 'react'
 import { renderToString } from 'react-dom/server'
 import { LightPushClient, text } from 'waku-light'
 import { encrypted } from 'waku-light/encryption'
-import { useFeed } from 'waku-light/react'
+import { useFeed, usePost } from 'waku-light/react'
 import { TOPIC, texts } from '../helpers/history-node.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { FEED_GUIDE } from './feed-app.ts'
@@ -95,14 +95,11 @@ describe('the live feed in React [slow]', () => {
       const service = await open(30)
       const initialPage = await readPage(service.address)
       const recipe = readRecipe(FEED_GUIDE, 'LiveFeed', 'tsx').replace('export ', '')
-      const { Activity, createElement, useEffect, useState } = React
-      const imports = { React, useEffect, useState, useFeed, text }
+      const { Activity, createElement, useEffect } = React
+      const imports = { React, useEffect, useFeed, usePost, text }
       const LiveFeed = await run(`${recipe}; return LiveFeed`, imports)
       const feed = createElement(LiveFeed, { room: 'lobby', initialPage })
       const html = renderToString(createElement(Activity, null, feed))
-      expect(html, 'a draft would be lost before hydration').to.match(
-        /<input[^>]* readOnly.*<button disabled/
-      )
       expect(html.match(/(?<=<li>)\w+/g)).to.deep.equal(texts(10, 30).reverse())
 
       await service.add(30, 31)
@@ -116,26 +113,6 @@ describe('the live feed in React [slow]', () => {
       await shows(texts(0, 32))
     })
   }
-
-  it('shows each post as pending until the feed lists it', async () => {
-    let canRead = true
-    const service = await open(1, { authorize: ({ action }) => action === 'push' || canRead })
-    canRead = false
-    await call('connect', service.address)
-    for (const words of ['one', 'two']) {
-      await post(words)
-      await waitFor('an empty draft', async () => !(await draft()))
-    }
-    const pending = () => tab.locator('form p').allTextContents()
-    expect(await pending()).to.deep.equal(['two (sent)', 'one (sent)'])
-    canRead = true
-    await call('show', { mode: 'hidden' }) // A feed that has failed tries again when it is back.
-    await tab.locator('main').waitFor({ state: 'hidden' })
-    await call('show', { mode: 'visible' })
-    await shows(['m0', 'one', 'two'])
-    expect(await pending()).to.deep.equal([])
-    expectLogged(/403/)
-  })
 
   it('compares inline arguments by value, and keeps an inline codec and strategy', async () => {
     const service = await open(60)
@@ -422,8 +399,10 @@ describe('the live feed in React [slow]', () => {
       await provideNode(service.address)
       await call('scroll', style)
       await shows(texts(70, 100))
-      const top = `[...document.querySelectorAll('li')].find((row) => row.textContent === 'm70').getBoundingClientRect().top`
-      const before = await tab.evaluate(`document.querySelector('ul').scrollTop = ${end}; ${top}`)
+      const top = `[...document.querySelectorAll('p')].find((row) => row.textContent === 'm70').getBoundingClientRect().top`
+      const before = await tab.evaluate(
+        `document.querySelector('section').scrollTop = ${end}; ${top}`
+      )
       await shows(texts(60, 100))
       await service.add(100, 103)
       await shows(texts(60, 103))
@@ -431,22 +410,19 @@ describe('the live feed in React [slow]', () => {
     })
   }
 
-  it('keeps the draft, and tells a post that was not sent from one that may be lost', async () => {
-    let isRefusing = true
-    const service = await open(0, {
-      authorize: ({ action }) => action !== 'push' || !isRefusing,
-      standalone: false
-    })
+  it('shows a refused post with its reason, and sends it again on request', async () => {
+    let isClosed = true
+    const service = await open(0, { validate: () => !isClosed || { reason: 'We are closed' } })
     await call('connect', service.address)
-    await post('hello')
-    await tab.getByText('Your post was not sent').waitFor()
-    expectLogged(/403/)
-    isRefusing = false
-    await tab.reload()
-    await call('connect', service.address)
-    await post('hello')
-    await tab.getByText('Your post may be lost').waitFor()
-    expectLogged(/No peers for topic/)
-    expect([await draft(), await tab.getByRole('alert').count()]).to.deep.equal(['hello', 1])
+    for (const words of ['one', 'two']) {
+      await post(words)
+      await tab.getByText(`${words} (We are closed)`).waitFor()
+    }
+    isClosed = false
+    await tab.getByText('Discard').first().click()
+    await tab.getByText('two').waitFor({ state: 'detached' })
+    await tab.getByText('Retry').click()
+    await shows(['one'])
+    expect([await draft(), await tab.getByRole('alert').count()]).to.deep.equal(['', 0])
   })
 })

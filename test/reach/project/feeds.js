@@ -3,23 +3,24 @@ import { mount, unmount } from 'svelte'
 import { createApp } from 'vue'
 import { createFeed, LightPushClient, StoreClient, text } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
+import { createPoster } from 'waku-light/post'
 import SvelteFeed from './Feed.svelte'
 import VueFeed from './Feed.vue'
 
 globalThis.runInVue = (serviceNode, name) =>
-  useFeed(serviceNode, name, (feed) => {
-    const app = createApp(VueFeed, { feed })
+  useFeed(serviceNode, name, (props) => {
+    const app = createApp(VueFeed, props)
     app.mount(document.body)
     return () => app.unmount()
   })
 
 globalThis.runInSvelte = (serviceNode, name) =>
-  useFeed(serviceNode, name, (feed) => {
-    const app = mount(SvelteFeed, { target: document.body, props: { feed } })
+  useFeed(serviceNode, name, (props) => {
+    const app = mount(SvelteFeed, { target: document.body, props })
     return () => unmount(app)
   })
 
-/** Pages back, gets a new post, and unmounts. Returns the text of that post. */
+/** Pages back, posts, and unmounts. Returns the text of that post. */
 async function useFeed(serviceNode, name, show) {
   const node = await createLightNode({ serviceNodes: [serviceNode] })
   const [contentTopic, codec] = [`/reach/1/${name}/plain`, text()]
@@ -29,11 +30,15 @@ async function useFeed(serviceNode, name, show) {
   for (const data of ['a', 'b', 'c']) await say(data)
 
   const feed = createFeed(store, { contentTopics: [contentTopic] }, { codec, pageSize: 1 })
-  const hide = show(feed)
+  const hide = show({ feed, poster: createPoster(feed, { storage: name }) })
   await shows('c')
   document.querySelector('button').click()
   await shows('b,c')
-  await say(name)
+  const input = Object.assign(document.querySelector('input'), { value: name })
+  input.dispatchEvent(new Event('input', { bubbles: true }))
+  input.form.requestSubmit()
+  await new Promise(queueMicrotask)
+  await shows(`b,c,${name} (sending)`)
   const shown = await shows(`b,c,${name}`)
   await hide()
   await feed.loadOlder() // It does nothing without a subscriber.

@@ -1,0 +1,77 @@
+// A guestbook in a browser tab, for tabs.node.spec.ts.
+import { createElement, StrictMode, useLayoutEffect } from 'react'
+import { createRoot } from 'react-dom/client'
+import { text } from 'waku-light'
+import { encrypted } from 'waku-light/encryption'
+import { createLightNode, type LightNode } from 'waku-light/node'
+import { type UsePostResult, useFeed, usePost } from 'waku-light/react'
+
+export { deleteStorage } from 'waku-light/channel'
+export { deletePendingPosts } from 'waku-light/post'
+
+export interface Book {
+  readonly topic: string
+  readonly storage: string | false
+  readonly isEncrypted?: boolean
+}
+
+/** What the latest render shows. `glitches` has the posts that a render had in both lists or in neither. */
+export const shown = { listed: [] as string[], pending: [] as string[], glitches: [] as string[] }
+export let poster: UsePostResult<string>
+
+const known = new Map<string, string>()
+let root: ReturnType<typeof createRoot> | undefined
+let latest: Book
+
+function Guestbook({ node, topic, storage, isEncrypted }: Book & { node: LightNode | undefined }) {
+  const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(1) }) : text()
+  const feed = useFeed(node, { contentTopics: [topic] }, { codec })
+  const result = usePost(feed, { storage })
+  useLayoutEffect(() => {
+    const { pending } = (poster = result)
+    const keys = [...pending.map(({ key }) => key), ...feed.messages.map(({ id }) => id)]
+    pending.forEach(({ key, data }) => known.set(key, data))
+    for (const [key, data] of known) {
+      const isOnce = keys.filter((one) => one === key).length === 1
+      if (!isOnce && !shown.glitches.includes(data)) shown.glitches.push(data)
+    }
+    shown.listed = feed.messages.map(({ data }) => data)
+    shown.pending = pending.map(({ data, status, error }) =>
+      [data, status, error?.code, error?.reason].filter(Boolean).join(' ')
+    )
+  })
+  return null
+}
+
+/** Renders the guestbook without a light node. */
+export function show(book: Book, node?: LightNode): void {
+  latest = book
+  root ??= createRoot(document.createElement('div'))
+  root.render(createElement(StrictMode, null, createElement(Guestbook, { ...book, node })))
+}
+
+/** Gives it a new light node. */
+export async function connect(address: string): Promise<void> {
+  show(latest, await createLightNode({ serviceNodes: [address] }))
+}
+
+/** Returns all that the databases hold, as text. */
+export async function dump(): Promise<string> {
+  const resultOf = <T>(request: IDBRequest<T>) =>
+    new Promise<T>((resolve) => (request.onsuccess = () => resolve(request.result)))
+  const all: unknown[] = []
+  for (const { name = '' } of await indexedDB.databases()) {
+    const database = await resultOf(indexedDB.open(name))
+    for (const store of database.objectStoreNames) {
+      all.push(await resultOf(database.transaction(store).objectStore(store).getAll()))
+    }
+    database.close()
+  }
+  return JSON.stringify(all, (_, value: unknown) =>
+    value instanceof Uint8Array
+      ? new TextDecoder().decode(value)
+      : typeof value === 'bigint'
+        ? 0
+        : value
+  )
+}

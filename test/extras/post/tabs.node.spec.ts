@@ -1,0 +1,220 @@
+// `usePost` in Chromium, with IndexedDB and a real service node.
+import { isDeepStrictEqual } from 'node:util'
+import { expect } from 'chai'
+import type { Page } from 'playwright-core'
+import { StoreClient } from 'waku-light'
+import { createLightNode } from 'waku-light/node'
+import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import { type FreezableChromium, startFreezableChromium } from '../../helpers/freezable-chromium.ts'
+import { serveTestPage, type TestPage } from '../../helpers/test-page.ts'
+import { waitFor } from '../../helpers/wait-for.ts'
+import type * as Exports from './page.ts'
+
+declare const page: typeof Exports
+
+describe('posts in the tabs of a browser [slow]', () => {
+  let served: TestPage
+  let browser: FreezableChromium
+  let service: ServiceNode
+  let address: string
+  let book: Exports.Book
+  let count = 0
+  /** How far the clock of the service node is ahead. */
+  let leadMs = 0
+  /** Runs when a push arrives, and keeps the node from answering until it is done. */
+  let onPush: (() => Promise<unknown>) | undefined
+  const errors: Error[] = []
+
+  before(async () => {
+    served = await serveTestPage(new URL('page.ts', import.meta.url))
+    browser = await startFreezableChromium()
+    service = await createServiceNode({
+      clusterId: 66,
+      shardCount: 8,
+      standalone: true,
+      listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+      now: () => BigInt(Date.now() + leadMs) * 1_000_000n,
+      async validate({ payload }) {
+        const run = onPush
+        onPush = undefined
+        await run?.()
+        const data = Buffer.from(payload).toString()
+        return data === 'ad'
+          ? { reason: 'We have removed ads: has removed the message' }
+          : data !== 'junk'
+      }
+    })
+    address = String(service.multiaddrs[0])
+  })
+  beforeEach(() => {
+    leadMs = 0
+    book = { topic: `/book/1/${++count}/plain`, storage: `book ${count}` }
+  })
+  afterEach(async () => {
+    await Promise.all(
+      browser.context
+        .pages()
+        .slice(1)
+        .map((tab) => tab.close())
+    )
+    expect(errors.splice(0)).to.deep.equal([])
+  })
+  after(async () => {
+    served.close()
+    await Promise.all([browser.close(), service.close()])
+  })
+
+  /** Opens the guestbook without a light node. */
+  async function open(tab?: Page, offsetMs = 0): Promise<Page> {
+    const opened = tab ?? (await browser.context.newPage())
+    opened.on('pageerror', (error) => errors.push(error))
+    await opened.goto(served.url)
+    await opened.evaluate(`{ const { now } = Date; Date.now = () => now() + ${offsetMs} }`)
+    await opened.evaluate((given) => page.show(given), book)
+    await waitFor('a render', () => opened.evaluate(() => Boolean(page.poster)))
+    return opened
+  }
+  const connect = (tab: Page) => tab.evaluate((given) => page.connect(given), address)
+  const post = (tab: Page, data: string) => tab.evaluate((given) => page.poster.post(given), data)
+  const shows = (tab: Page, listed: string[], pending: string[] = [], glitches: string[] = []) =>
+    waitFor(`[${listed.join()}] is listed, and [${pending.join()}] pending`, async () => {
+      const shown = await tab.evaluate(() => page.shown)
+      expect(glitches).to.include.members(shown.glitches)
+      return isDeepStrictEqual([shown.listed, shown.pending], [listed, pending])
+    })
+  const hasSaved = async (tab: Page, words: string) =>
+    (await tab.evaluate(() => page.dump())).includes(words)
+  async function countStored(): Promise<number> {
+    const node = await createLightNode({ serviceNodes: [address] })
+    return await new StoreClient(node)
+      .count({ contentTopics: [book.topic] })
+      .finally(() => node.close())
+  }
+  /** Posts, and leaves the page before the node can answer. */
+  async function postWithoutReply(tab: Page, data: string): Promise<void> {
+    await connect(tab)
+    onPush = () => tab.goto('about:blank')
+    await post(tab, data).catch(() => {})
+    await waitFor('the post is stored', countStored)
+  }
+
+  for (const isEncrypted of [false, true]) {
+    it(`shows ${isEncrypted ? 'an encrypted' : 'a plain'} post in all tabs and after a reload, and sends it once`, async () => {
+      book = { ...book, isEncrypted }
+      const [first, second] = [await open(), await open()]
+      await post(first, 'my diary')
+      for (const tab of [second, await open(first)]) await shows(tab, [], ['my diary waiting'])
+      expect(await hasSaved(first, 'my diary')).to.equal(!isEncrypted)
+      await Promise.all([connect(first), connect(second)])
+      for (const tab of [first, second]) await shows(tab, ['my diary'])
+      expect(await countStored()).to.equal(1)
+    })
+
+    it(`doesn't bring back ${isEncrypted ? 'an encrypted' : 'a plain'} post that was removed after a lost reply`, async () => {
+      book = { ...book, isEncrypted }
+      const tab = await open()
+      await postWithoutReply(tab, 'spam')
+      await service.remove({ contentTopic: book.topic })
+      leadMs = 60_000
+      await shows(await open(tab, leadMs), [], ['spam waiting'])
+      await connect(tab)
+      await shows(tab, [], [], ['spam'])
+      await waitFor('the content is deleted', async () => !(await hasSaved(tab, 'spam')))
+      expect(await countStored()).to.equal(0)
+    })
+  }
+
+  it('stores a post once whose reply was lost in a reload', async () => {
+    const tab = await open()
+    await postWithoutReply(tab, 'hello')
+    leadMs = 60_000
+    await connect(await open(tab, leadMs))
+    await post(tab, 'next')
+    await shows(tab, ['hello', 'next'])
+    expect(await countStored()).to.equal(2)
+  })
+
+  it('fails only a refused post, and still has its reason after a reload', async () => {
+    const tab = await open()
+    await connect(tab)
+    for (const data of ['ad', 'junk', 'fine']) await post(tab, data)
+    const failed = [
+      'ad failed ERR_REFUSED We have removed ads: has removed the message',
+      'junk failed ERR_REFUSED'
+    ]
+    await shows(tab, ['fine'], failed)
+    await connect(await open(tab))
+    await shows(tab, ['fine'], failed)
+    await tab.evaluate(() => page.poster.pending.forEach(({ discard }) => discard()))
+    await waitFor('the content is deleted', async () => !(await hasSaved(tab, 'junk')))
+  })
+
+  it('is waiting as soon as the device is offline', async () => {
+    const tab = await open()
+    await connect(tab)
+    await post(tab, 'first')
+    await shows(tab, ['first'])
+    const pending = await tab.evaluate(async () => {
+      Object.defineProperty(navigator, 'onLine', { value: false })
+      await page.poster.post('second')
+      return page.shown.pending
+    })
+    expect(pending).to.deep.equal(['second waiting'])
+  })
+
+  it('sends the posts of a frozen tab, and its own', async () => {
+    const frozen = await open()
+    await connect(frozen)
+    await post(frozen, 'a')
+    await shows(frozen, ['a'])
+    const visible = await open()
+    const tools = await browser.context.newCDPSession(frozen)
+    const setState = (state: 'frozen' | 'active') =>
+      tools.send('Page.setWebLifecycleState', { state })
+    await setState('frozen')
+    await post(visible, 'b') // Without a light node, this tab doesn't wait for the lock yet.
+    await connect(visible)
+    await shows(visible, ['a', 'b'])
+    await setState('active')
+    await shows(frozen, ['a', 'b'])
+    expect(await countStored()).to.equal(2)
+  })
+
+  it('takes over the sending for its own post, without waiting for a stuck tab', async () => {
+    const stuck = await open()
+    await stuck.evaluate(() => page.connect('ws://127.0.0.1:1')) // It answers the other tab, but can't send.
+    await post(stuck, 'a')
+    const working = await open()
+    await connect(working)
+    await shows(working, [], ['a sending'])
+    await post(working, 'b')
+    await shows(working, ['a', 'b'])
+  })
+
+  for (const logOut of ['deletePendingPosts', 'deleteStorage'] as const) {
+    it(`forgets the posts of all tabs after ${logOut}`, async () => {
+      const [first, second] = [await open(), await open()]
+      await post(first, 'private')
+      await shows(second, [], ['private waiting'])
+      await second.evaluate(`page.${logOut}('${book.storage}')`)
+      for (const tab of [first, second]) await shows(tab, [], [], ['private'])
+      expect(await hasSaved(first, book.topic)).to.equal(false)
+      await connect(first)
+      await post(first, 'next')
+      await shows(first, ['next'], [], ['private'])
+    })
+  }
+
+  it("without a storage, keeps a post until the light node arrives, but not for the next user's", async () => {
+    book = { ...book, storage: false }
+    const tab = await open()
+    await post(tab, 'early')
+    await shows(tab, [], ['early waiting'])
+    await connect(tab)
+    await post(tab, 'junk')
+    await shows(tab, ['early'], ['junk failed ERR_REFUSED'])
+    expect(await hasSaved(tab, book.topic)).to.equal(false)
+    await connect(tab)
+    await shows(tab, ['early'], [], ['early', 'junk'])
+  })
+})

@@ -1,0 +1,253 @@
+import { expect } from 'chai'
+import { type Codec, createFeed, type FeedOptions, json, StoreClient, text } from 'waku-light'
+import { encrypted } from 'waku-light/encryption'
+import { FilterClient } from 'waku-light/filter'
+import type { LightNode } from 'waku-light/node'
+import { createPoster, deletePendingPosts } from 'waku-light/post'
+import { z } from 'zod'
+import { runs, seed } from '../helpers/property.ts'
+import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
+import { Random } from './random.ts'
+import type { WorldInit } from './world.ts'
+
+/** A feed hangs without an error, and the first posts arrive while it looks for older history. */
+const RARE_SEEDS = [6, 39]
+const OTHER_ROOM = '/nodes/1/other/text'
+const SECRET = { key: new Uint8Array(32).fill(1) }
+
+describe('a poster, in a simulation', () => {
+  let setting: Setting
+  afterEach(() => setting.close())
+
+  type Options = Partial<FeedOptions<unknown>> & { topics?: string[]; storage?: string | false }
+
+  /** Shows a feed with its poster, and notes each moment at which a post is in both lists or in neither. */
+  function visit(node: LightNode | undefined, given: Options = {}) {
+    const { topics = [ROOM], storage = false, ...options } = given
+    const codec = text() as Codec<unknown>
+    const store = node && new StoreClient(node)
+    const feed = createFeed(store, { contentTopics: topics }, { codec, ...options })
+    const poster = createPoster(feed, { storage })
+    const [known, glitches] = [new Map<string, unknown>(), new Set<unknown>()]
+    const pending = () => poster.getState().pending
+    const check = (): void => {
+      const ids = feed.getState().messages.map(({ id }) => id)
+      pending().forEach(({ key, data }) => known.set(key, data))
+      const keys = [...pending().map(({ key }) => key), ...ids]
+      for (const [key, data] of known) {
+        if (keys.filter((one) => one === key).length !== 1) glitches.add(data)
+      }
+    }
+    const stops = [feed.subscribe(check), poster.subscribe(check)]
+    const leave = async () => stops.forEach((stop) => stop())
+    setting.keep({ close: leave })
+    return {
+      ...poster,
+      glitches,
+      leave,
+      pending,
+      statuses: () => pending().map(({ status, error }) => error?.code ?? status),
+      listed: () => feed.getState().messages.map(({ data }) => data)
+    }
+  }
+
+  async function start(options?: Options, init?: Partial<WorldInit>, nodeCount = 1) {
+    setting = new Setting(nodeCount, { reportsClock: true, ...init })
+    const { world } = setting
+    const node = setting.keep(await world.createNode())
+    const room = visit(node, options)
+    const pass = (ms: number) => world.clock.pass(ms)
+    const stored = () =>
+      world.network.archive.rows.flatMap(({ message }) =>
+        message.contentTopic.includes('history') ? [] : Buffer.from(message.payload).toString()
+      )
+    await pass(2_000)
+    return { world, node, room, pass, stored }
+  }
+
+  const seeds = Array.from({ length: runs(50) }, (_, run) => seed + run)
+  for (const one of new Set([...RARE_SEEDS, ...seeds])) {
+    it(`stores and lists each post once, whatever fails (seed ${one}) [long]`, async () => {
+      const random = new Random(one)
+      const nodeCount = random.integer(1, 2)
+      const skewMs = random.pick([0, 0, 60_000, -3_600_000])
+      const codec = random.chance(0.3) ? encrypted(text(), SECRET) : text()
+      const { world, node, pass, stored } = await start({}, { skewMs }, nodeCount)
+      const filter = random.chance(0.5) ? new FilterClient(node) : undefined
+      const room = visit(node, { codec, filter, pageSize: 100 })
+      const texts: string[] = []
+      for (let step = 0; step < 25; step++) {
+        const action = random.pick(['post', 'post', 'retry', 'fault', 'sleep'])
+        if (action === 'post') {
+          texts.push(random.pick(['+1', `post ${step}`]))
+          await world.waitFor(room.post(texts.at(-1)), 1_000)
+        } else if (action === 'retry') {
+          room.pending().forEach(({ retry }) => retry())
+        } else if (action === 'fault') {
+          const fault = random.pick(Object.values(FAULTS))
+          fault(world, random.integer(0, nodeCount - 1), random.pick([500, 10_000, 60_000]))
+        } else if (random.chance(0.3)) {
+          world.apply({ kind: 'sleep', forMs: 600_000 })
+        }
+        await pass(random.pick([0, 30, 70, 300, 5_000, 30_000]))
+      }
+      await world.passUntil(() => room.pending().length === 0, 900_000)
+      await pass(60_000)
+      expect([room.statuses(), [...room.glitches]]).to.deep.equal([[], []])
+      expect(room.listed()).to.have.members(texts)
+      expect(stored()).to.have.length(texts.length)
+    })
+  }
+
+  it('shows a post at once, and keeps the order of a slow codec', async () => {
+    const plain = text()
+    const encode = (data: string) =>
+      data === 'slow'
+        ? setting.world.clock.sleep(500).then(() => plain.encode(data))
+        : plain.encode(data)
+    const { room, pass } = await start({ codec: { ...plain, encode } })
+    const posting = ['a', 'slow', 'a'].map((data) => room.post(data))
+    expect(room.pending().map(({ data, status }) => `${String(data)} ${status}`)).to.deep.equal([
+      'a sending',
+      'a sending'
+    ])
+    expect(room.getState()).to.equal(room.getState())
+    await Promise.all([...posting, pass(3_000)])
+    expect([room.listed(), room.statuses()]).to.deep.equal([['a', 'slow', 'a'], []])
+  })
+
+  it('waits in an outage, and sends what is not discarded after its author has left', async () => {
+    const { world, node, room, pass, stored } = await start()
+    FAULTS.down(world, 0, 60_000)
+    await pass(1_000)
+    for (const data of ['a', 'b', 'c']) await room.post(data)
+    room.pending()[0]!.discard()
+    expect(room.statuses()).to.deep.equal(['waiting', 'waiting'])
+    await room.leave()
+    expect(visit(node).statuses()).to.deep.equal(['waiting', 'waiting'])
+    expect(visit(node, { topics: [OTHER_ROOM] }).statuses()).to.deep.equal([])
+    await pass(120_000)
+    expect(stored()).to.deep.equal(['b', 'c'])
+  })
+
+  it('fails only the post that is invalid, too large or without a topic', async () => {
+    const codec = json(z.string().min(2)) as Codec<unknown>
+    const { room, pass } = await start({ codec, topics: [ROOM, OTHER_ROOM] })
+    for (const data of ['x', 'x'.repeat(200_000), 'fine']) {
+      await room.post(data, { contentTopic: OTHER_ROOM })
+    }
+    await room.post('where?')
+    await room.post('there', { contentTopic: '/nodes/1/unread/text' })
+    room.pending().forEach(({ retry }) => retry())
+    await pass(5_000)
+    const invalid = 'ERR_INVALID_ARGUMENT'
+    expect(room.statuses()).to.deep.equal([invalid, 'ERR_MESSAGE_TOO_LARGE', invalid, invalid])
+    expect(room.pending()[0]!.error?.issues).to.have.length(1)
+    expect([room.listed(), [...room.glitches]]).to.deep.equal([['fine'], []])
+    room.pending().forEach(({ discard }) => discard())
+    expect(room.pending()).to.deep.equal([])
+  })
+
+  it('fails the post that a full storage has no room for, and takes it later', async () => {
+    const { world, room, pass } = await start()
+    FAULTS.down(world, 0, 600_000)
+    await Promise.all(Array.from({ length: 113 }, () => room.post('x'.repeat(149_000))))
+    expect(room.statuses().indexOf('ERR_LIMIT_EXCEEDED')).to.equal(112)
+    room.pending()[1]!.discard()
+    await pass(100)
+    room.pending().at(-1)!.retry()
+    await pass(100)
+    expect(new Set(room.statuses())).to.deep.equal(new Set(['waiting']))
+  })
+
+  it('is done with a stored post at once if the feed shows older history', async () => {
+    const { world, node, pass, stored } = await start()
+    for (let age = 1; age <= 30; age++) world.network.publish(ROOM, setting.payload(), age * 60_000)
+    const room = visit(node, { around: new Date(0), pageSize: 5 })
+    await room.post('new')
+    await pass(3_000)
+    expect([room.statuses(), room.listed().length, stored().at(-1)]).to.deep.equal([[], 5, 'new'])
+  })
+
+  it('keeps a stored post until a failing feed lists it, but not one that was removed', async () => {
+    const { world, node, room, pass } = await start()
+    const other = setting.keep(await world.createNode({ privateKey: undefined }))
+    const blind = visit(node, { topics: [OTHER_ROOM], storage: 'shared' })
+    const writer = visit(other, { topics: [OTHER_ROOM], storage: 'shared' })
+    await pass(1_000)
+    node.removeServiceNode(setting.addresses[0]!)
+    await Promise.all([writer.post('kept'), room.leave()])
+    await pass(100_000)
+    expect([writer.listed(), blind.pending().length]).to.deep.equal([['kept'], 1])
+    world.network.archive.remove('kept')
+    node.addServiceNode(setting.addresses[0]!)
+    await pass(70_000)
+    expect([blind.listed(), blind.statuses()]).to.deep.equal([[], []])
+  })
+
+  it('fails after a day, and can then be retried', async () => {
+    const { world, room, pass, stored } = await start()
+    FAULTS.down(world, 0, 5_000)
+    await room.post('old')
+    await pass(1_000)
+    world.apply({ kind: 'sleep', forMs: 86_400_000 })
+    await pass(60_000)
+    expect([room.statuses(), stored()]).to.deep.equal([['ERR_NOT_STORED'], []])
+    room.pending()[0]!.retry()
+    await pass(5_000)
+    expect([room.listed(), room.statuses()]).to.deep.equal([['old'], []])
+  })
+
+  it('fails soon if a node drops its wrong timestamp without a word', async () => {
+    const { room, pass } = await start({}, { skewMs: 60_000, reportsClock: false })
+    await room.post('a')
+    await pass(90_000)
+    expect(room.statuses()).to.deep.equal(['ERR_NOT_STORED'])
+    expect(room.pending()[0]!.error?.message).to.include("this device's clock")
+  })
+
+  it('fails the posts of a closed light node, unless a storage keeps them for the next one', async () => {
+    const { world, node, room, pass, stored } = await start()
+    const saving = visit(node, { storage: 'next' })
+    FAULTS.down(world, 0, 10_000)
+    await Promise.all([room.post('lost'), saving.post('a'), pass(1_000)])
+    await world.waitFor(node.close(), 5_000)
+    await Promise.all([room.post('late'), saving.post('b'), pass(10_000)])
+    await visit(undefined, { storage: 'next' }).post('c')
+    expect(room.statuses()).to.deep.equal(['ERR_CLOSED', 'ERR_CLOSED'])
+    room.pending().forEach(({ discard }) => discard())
+    await pass(100)
+    expect(room.pending()).to.deep.equal([])
+    expect(saving.statuses()).to.deep.equal(['waiting', 'waiting', 'waiting'])
+    expect(saving.getState().error).to.include({ code: 'ERR_STORAGE', reason: 'unavailable' })
+    visit(setting.keep(await world.createNode()), { storage: 'next' })
+    await pass(10_000)
+    expect(stored()).to.deep.equal(['a', 'b', 'c'])
+  })
+
+  it('sends nothing from before a logout, and shows nothing of another key', async () => {
+    const { world, node, pass, stored } = await start()
+    const room = visit(node, { storage: 'logout', codec: encrypted(text(), SECRET) })
+    FAULTS.down(world, 0, 10_000)
+    await world.waitFor(room.post('saved'), 1_000)
+    const stranger = visit(node, { storage: 'logout' })
+    expect([room.pending().length, stranger.pending().length]).to.deep.equal([1, 0])
+    await world.waitFor(Promise.all([room.post('encoding'), deletePendingPosts('logout')]), 1_000)
+    expect(room.pending()).to.deep.equal([])
+    await stranger.post('next')
+    await pass(60_000)
+    expect(stored()).to.deep.equal(['next'])
+  })
+
+  it('refuses a missing storage, an unknown option, and a feed of somebody else', async () => {
+    const { node } = await start()
+    const feed = createFeed(new StoreClient(node), { contentTopics: [ROOM] }, { codec: text() })
+    for (const options of [undefined, {}, { storage: '' }, { storage: true }]) {
+      expect(() => createPoster(feed, options as never)).to.throw('storage must be a name')
+    }
+    expect(() => createPoster(feed, { storage: 'a', codec: 1 } as never)).to.throw('codec is not')
+    expect(() => createPoster({ ...feed, loadOlder: async () => {} }, { storage: false })).to.throw(
+      'feed must be'
+    )
+  })
+})
