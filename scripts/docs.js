@@ -17,6 +17,19 @@ const RETRY_DEPENDS_ON = {
   ERR_INCOMPLETE_HISTORY: 'depends on `cause`'
 }
 
+/** Those of React's recommended lint rules that a short sample can break. */
+const REACT_RULES = [
+  'rules-of-hooks',
+  'exhaustive-deps',
+  'globals',
+  'immutability',
+  'purity',
+  'refs',
+  'set-state-in-effect',
+  'set-state-in-render',
+  'static-components'
+]
+
 const documents = ['CHANGELOG.md', 'CONTRIBUTING.md', ...listGuides()]
 const problems = [...updateTables(), ...checkRequirements(), ...checkPaths(), ...checkSamples()]
 if (problems.length > 0) {
@@ -126,7 +139,7 @@ function checkPaths() {
     .map((path) => `docs/contributing/architecture.md: there is no ${path}`)
 }
 
-/** With both compilers, compiles each code sample of today and of the latest release as a strict TypeScript module, with the globals of lib/doc-samples.d.ts. */
+/** With both compilers, compiles each code sample of today and of the latest release as a strict TypeScript module, with the globals of lib/doc-samples.d.ts. Lints today's React samples. */
 function checkSamples() {
   const folder = '.cache/samples'
   rmSync(folder, { recursive: true, force: true })
@@ -172,11 +185,15 @@ function checkSamples() {
       ]
     })
   )
-  return [`${TSC} -p ${folder}`, `${TSC_6} -p ${folder}`].flatMap((compiler) => {
-    const { status, stdout, stderr } = spawnSync(`${compiler} --pretty false`, {
-      encoding: 'utf8',
-      shell: true
-    })
-    return status === 0 ? [] : [`${compiler}:\n${stdout}${stderr}`]
+  const rules = Object.fromEntries(REACT_RULES.map((rule) => [`react/${rule}`, 'error']))
+  const config = { plugins: ['react'], categories: { correctness: 'off' }, rules }
+  writeFileSync(`${folder}/lint.json`, JSON.stringify(config))
+  const components = globSync(`${folder}/docs-*.tsx`).join(' ')
+  return [
+    ...[TSC, TSC_6].map((compiler) => `${compiler} -p ${folder} --pretty false`),
+    `oxlint --no-ignore --config ${folder}/lint.json ${components}`
+  ].flatMap((command) => {
+    const { status, stdout, stderr } = spawnSync(command, { encoding: 'utf8', shell: true })
+    return status === 0 ? [] : [`${command}:\n${stdout}${stderr}`]
   })
 }
