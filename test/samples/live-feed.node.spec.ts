@@ -95,11 +95,14 @@ describe('the live feed in React [slow]', () => {
       const service = await open(30)
       const initialPage = await readPage(service.address)
       const recipe = readRecipe(FEED_GUIDE, 'LiveFeed', 'tsx').replace('export ', '')
-      const { Activity, createElement, useEffect } = React
-      const imports = { React, useEffect, useFeed, usePost, text }
+      const { Activity, createElement, useEffect, useSyncExternalStore } = React
+      const imports = { React, useEffect, useSyncExternalStore, useFeed, usePost, text }
       const LiveFeed = await run(`${recipe}; return LiveFeed`, imports)
       const feed = createElement(LiveFeed, { room: 'lobby', initialPage })
       const html = renderToString(createElement(Activity, null, feed))
+      expect(html, 'each press of Enter would be a post after hydration').to.include(
+        '<button disabled'
+      )
       expect(html.match(/(?<=<li>)\w+/g)).to.deep.equal(texts(10, 30).reverse())
 
       await service.add(30, 31)

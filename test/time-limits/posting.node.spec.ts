@@ -116,6 +116,19 @@ describe('a poster, in a simulation', () => {
     expect([room.listed(), room.statuses()]).to.deep.equal([['a', 'slow', 'a'], []])
   })
 
+  it('shows a post whose codec hangs, and goes on when it is discarded', async () => {
+    const plain = text()
+    const encode = (data: string) =>
+      data === 'hangs' ? new Promise<never>(() => {}) : plain.encode(data)
+    const { room, pass } = await start({ codec: { ...plain, encode } })
+    const posting = ['hangs', 'next'].map((data) => room.post(data))
+    await pass(2_000)
+    expect(room.pending().map(({ data }) => data)).to.deep.equal(['hangs', 'next'])
+    room.pending()[0]!.discard()
+    await Promise.all([...posting, pass(3_000)])
+    expect([room.listed(), room.statuses()]).to.deep.equal([['next'], []])
+  })
+
   it('waits in an outage, and sends what is not discarded after its author has left', async () => {
     const { world, node, room, pass, stored } = await start()
     FAULTS.down(world, 0, 60_000)

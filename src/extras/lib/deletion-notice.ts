@@ -1,3 +1,5 @@
+import { openChannel } from './open-channel.ts'
+
 // IndexedDB reports a deletion only to open connections. A busy tab may not have made its request yet, and would then create the
 // database again. A BroadcastChannel gets only what is posted after its creation, so this needs neither a clock nor a saved record.
 const CHANNEL = 'waku-light/deleted/'
@@ -12,22 +14,28 @@ export function announceDeletion(name: string): void {
   tabs.close()
 }
 
-/** Runs a task, and calls a listener if another tab announces the deletion of a database meanwhile. */
+/** Calls a listener whenever another tab announces the deletion of a database. Returns a function that stops that. */
+export function onDeletion(name: string, listener: () => void): () => void {
+  let tabs: BroadcastChannel | undefined
+  try {
+    tabs = openChannel(CHANNEL + name)
+    tabs.onmessage = ({ data }) => data !== TAB_ID && listener()
+  } catch {
+    // This page cannot reach other tabs. Opening the database reports whether it may use IndexedDB.
+  }
+  return () => tabs?.close()
+}
+
+/** Like {@link onDeletion}, while a task runs. */
 export async function watchDeletion<T>(
   name: string,
   onDeleted: () => void,
   task: () => Promise<T>
 ): Promise<T> {
-  let tabs: BroadcastChannel | undefined
-  try {
-    tabs = new BroadcastChannel(CHANNEL + name)
-    tabs.onmessage = ({ data }) => data !== TAB_ID && onDeleted()
-  } catch {
-    // This page cannot reach other tabs. The task reports whether it may use IndexedDB.
-  }
+  const stop = onDeletion(name, onDeleted)
   try {
     return await task()
   } finally {
-    tabs?.close()
+    stop()
   }
 }

@@ -2,6 +2,7 @@ import { after } from '../../base/lib/async/clock.ts'
 import { requestBroadcastLock } from '../lib/broadcast-lock.ts'
 import { leadOnce } from '../lib/election.ts'
 import type { Locks } from '../lib/locks.ts'
+import { openChannel } from '../lib/open-channel.ts'
 import type { OutboxStorage } from './storage.ts'
 
 /** Lets one tab send. A frozen tab loses the lock to one that waits for it. */
@@ -51,10 +52,4 @@ export function createSendingLock({ scope }: OutboxStorage): SendingLock | undef
     }
   }
   return lock
-}
-
-export function openChannel(name: string): BroadcastChannel {
-  const channel = new BroadcastChannel(name)
-  ;(channel as { unref?: () => void }).unref?.() // Otherwise it would keep a Node process running.
-  return channel
 }

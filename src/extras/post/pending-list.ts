@@ -8,7 +8,8 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { FEED_ORIGINS, type FeedOrigin } from '../../store/feed/create-feed.ts'
 import type { FeedState } from '../../store/feed/types.ts'
 import { createPost, type Post } from './post.ts'
-import { findQueue, PostQueue } from './post-queue.ts'
+import type { PostQueue } from './post-queue.ts'
+import { type Content, PosterMemory } from './poster-memory.ts'
 import type { PendingPost, PosterOptions, PosterState, PostOptions } from './types.ts'
 
 /** A stored post waits this long for the feed, and for this many of its polls. Then the operator must have removed it. */
@@ -19,16 +20,6 @@ export const NOTHING_PENDING: PosterState<never> = /* @__PURE__ */ Object.freeze
   pending: /* @__PURE__ */ Object.freeze([]),
   error: undefined
 })
-
-/** What a hook keeps when its feed is replaced, as it is when the light node arrives. */
-export class PosterMemory {
-  /** With `storage: false`, the posts that wait for a light node. */
-  early = new PostQueue(false)
-  /** By the codec's `keyId`, what posts decode to. */
-  readonly contents = new Map<string | undefined, WeakMap<Post, Content>>()
-}
-
-type Content = { readonly data: unknown } | 'decoding' | 'undecodable'
 
 interface Row<T> {
   readonly queue: PostQueue
@@ -47,13 +38,13 @@ export function findOrigin(feed: { readonly loadOlder: object }): FeedOrigin {
 /** The posts on a feed's topics that it doesn't list yet. It sends nothing itself. */
 export class PendingList<T> {
   readonly #origin: FeedOrigin
-  readonly #isSaved: boolean
-  /** New posts go to the last one. */
-  readonly #queues: readonly PostQueue[]
+  readonly #storage: string | false
+  readonly #memory: PosterMemory
   readonly #contents: WeakMap<Post, Content>
   /** A stored post leaves its queue, but stays here until the feed lists it. */
   readonly #rows = new Map<Post, Row<T>>()
   readonly #done = new WeakSet<Post>()
+  #found: readonly PostQueue[] | undefined
   #feed: FeedState<unknown> | undefined
   #ids: ReadonlySet<string> | undefined
   #state: PosterState<T> = NOTHING_PENDING
@@ -66,19 +57,18 @@ export class PendingList<T> {
       throw new InvalidArgumentError('storage', problem)
     }
     assertKnownKeys(options, ['storage'])
-    const peers = origin.store?.servicePeers
-    const owner = storage || peers
-    // Early posts belong to the first light node that follows them, and not to the next user's.
-    if (!owner && memory.early.sender.peers) {
-      memory.early = new PostQueue(false)
-    }
-    const { early, contents } = memory
-    const hasEarly = !storage && (early.sender.peers ?? peers) === peers
+    const { contents } = memory
     this.#origin = origin
-    this.#isSaved = storage !== false
-    this.#queues = [...(hasEarly ? [early] : []), ...(owner ? [findQueue(owner)] : [])]
+    this.#storage = storage
+    this.#memory = memory
     this.#contents = contents.get(origin.codec.keyId) ?? new WeakMap()
     contents.set(origin.codec.keyId, this.#contents)
+  }
+
+  /** New posts go to the last one. They are looked up on first use, so that a server keeps nothing of a render. */
+  get #queues(): readonly PostQueue[] {
+    this.#found ??= this.#memory.findQueues(this.#storage, this.#origin.store?.servicePeers)
+    return this.#found
   }
 
   readonly post = async (data: unknown, options?: PostOptions): Promise<void> => {
@@ -119,7 +109,7 @@ export class PendingList<T> {
     for (const queue of this.#queues) {
       queue.sender.use(store)
       stops.push(queue.changes.add(update))
-      if (this.#isSaved) {
+      if (this.#storage !== false) {
         queue.open().catch(() => {}) // A logout has come in between.
       }
     }
@@ -165,9 +155,7 @@ export class PendingList<T> {
       this.#rows.delete(post)
       return undefined
     }
-    // While a post is being encoded, it has no key yet.
-    const hasKey = Boolean(post.message ?? error ?? shown)
-    const given = hasKey && post.given?.keyId === this.#origin.codec.keyId ? post.given : undefined
+    const given = post.isShown && post.given?.keyId === this.#origin.codec.keyId && post.given
     const content = typeof decoded === 'object' ? decoded : given
     const isOnline = this.#origin.store?.servicePeers.isConnected && !isOffline()
     const status = error ? 'failed' : isOnline ? 'sending' : 'waiting'

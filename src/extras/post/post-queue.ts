@@ -1,3 +1,5 @@
+import { after } from '../../base/lib/async/clock.ts'
+import { until } from '../../base/lib/async/deadline.ts'
 import { whenReady, withCatch } from '../../base/lib/async/when-ready.ts'
 import { assertText } from '../../base/lib/checks.ts'
 import { Listeners, reportAsync } from '../../base/lib/listeners.ts'
@@ -5,7 +7,8 @@ import { toError } from '../../base/lib/to-error.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
 import { ClosedError, hasErrorCode } from '../../errors.ts'
 import { deleteDatabase, toPostsDatabase } from '../lib/database.ts'
-import { announceDeletion } from '../lib/deletion-notice.ts'
+import { announceDeletion, onDeletion } from '../lib/deletion-notice.ts'
+import { openChannel } from '../lib/open-channel.ts'
 import type { DurableOutbox } from '../outbox/durable-outbox.ts'
 import { isRetryable, type OutboxEntry } from '../outbox/entry.ts'
 import { createIndexedDbStorage } from '../outbox/indexed-db-storage.ts'
@@ -13,6 +16,9 @@ import { createSendingLock, type SendingLock } from '../outbox/sending-lock.ts'
 import { memoryStorage } from '../outbox/storage.ts'
 import { type Post, updatePost } from './post.ts'
 import { PostSender } from './post-sender.ts'
+
+/** A codec that takes longer may be waiting for the user's wallet. */
+const SLOW_CODEC_MS = 1_000
 
 const BY_NAME = /* @__PURE__ */ new Map<string, PostQueue>()
 const BY_NODE = /* @__PURE__ */ new WeakMap<object, PostQueue>()
@@ -29,10 +35,8 @@ export async function deletePendingPosts(storage: string): Promise<void> {
   assertText('storage', storage)
   BY_NAME.get(storage)?.clear()
   try {
-    if (globalThis.indexedDB !== undefined) {
-      announceDeletion(toPostsDatabase(storage))
-      await deleteDatabase(toPostsDatabase(storage))
-    }
+    announceDeletion(toPostsDatabase(storage))
+    await deleteDatabase(toPostsDatabase(storage))
   } catch (error) {
     if (!hasErrorCode(error, 'ERR_STORAGE') || error.reason !== 'unavailable') {
       throw error
@@ -62,6 +66,8 @@ export class PostQueue {
   #cleared = new AbortController()
   #opening: Promise<DurableOutbox> | undefined
   #lock: SendingLock | undefined
+  /** Tells other tabs about a post, since they have closed the database if there was a logout. */
+  #tabs: BroadcastChannel | undefined
   /** Keeps posts in order while a codec is busy. Never rejects. */
   #saving: Promise<void> = Promise.resolve()
 
@@ -77,31 +83,37 @@ export class PostQueue {
 
   /** Encodes and saves a new post, or one for which that has failed. Never rejects. */
   async add(post: Post): Promise<void> {
+    const show = (): void => {
+      post.isShown = true
+      this.changes.emit()
+    }
     const fail = (error: unknown): void => {
       post.error = toError(error)
-      this.changes.emit()
+      show()
     }
     post.error = undefined
     this.posts.add(post)
-    const encoding = withCatch(
-      () => whenReady(post.message ?? post.encode?.(), () => this.changes.emit()),
-      fail
-    )
-    const save = async (): Promise<void> => {
-      await encoding
-      const { key, message, pubsubTopic } = post
-      if (this.#name === false) {
-        this.sender.peers?.closing?.throwIfAborted()
-      }
-      const outbox = message && !post.isGone && (await this.open())
-      if (outbox && !post.isGone) {
-        this.#saved.set(key, post)
-        await outbox.add(message, { id: key, pubsubTopic })
-        this.#lock?.takeOver() // This tab is awake, and its feed lists its own posts at once.
-      }
-    }
-    this.#saving = this.#saving.then(save).catch(fail)
+    const cancel = after(SLOW_CODEC_MS, show)
+    const encode = (): unknown => whenReady(post.message ?? post.encode?.(), show)
+    Promise.resolve(withCatch(encode, fail)).then(cancel, cancel)
+    this.#saving = this.#saving.then(() => this.#save(post)).catch(fail)
     await this.#saving
+  }
+
+  async #save(post: Post): Promise<void> {
+    const changing = { onChange: (listener: () => void) => this.changes.add(listener) }
+    await until(changing, () => Boolean(post.message ?? post.error ?? post.isGone), undefined)
+    const { key, message, pubsubTopic } = post
+    if (this.#name === false) {
+      this.sender.peers?.closing?.throwIfAborted()
+    }
+    const outbox = message && !post.isGone && (await this.open())
+    if (outbox && !post.isGone) {
+      this.#saved.set(key, post)
+      await outbox.add(message, { id: key, pubsubTopic })
+      this.#tabs?.postMessage(key)
+      this.#lock?.takeOver() // This tab is awake, and its feed lists its own posts at once.
+    }
   }
 
   retry(post: Post): void {
@@ -170,6 +182,7 @@ export class PostQueue {
       const onLost = (): unknown => cleared.aborted || this.clear()
       const storage = createIndexedDbStorage(toPostsDatabase(this.#name), { onLost }, cleared)
       try {
+        this.#tabs ??= this.#joinTabs(toPostsDatabase(this.#name))
         this.#lock = createSendingLock(storage)
         outbox = await this.sender.open(storage, this.#lock)
       } catch (error) {
@@ -183,6 +196,13 @@ export class PostQueue {
     opened.onChange(({ entry }) => reportAsync(() => track(entry)))
     await Promise.all(opened.list().map(track))
     return opened
+  }
+
+  #joinTabs(database: string): BroadcastChannel {
+    const tabs = openChannel(database)
+    tabs.onmessage = () => this.changes.size > 0 && this.open().catch(() => {})
+    onDeletion(database, () => this.clear()) // A frozen tab gets this too, and then no longer blocks the deletion.
+    return tabs
   }
 
   /** Follows a change of an entry. Loads its post, if that is from another tab or an earlier visit. */

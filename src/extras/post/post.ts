@@ -31,6 +31,8 @@ export interface Post {
   readonly given?: { readonly data: unknown; readonly keyId: string | undefined }
   /** Encodes that argument, unless the post was written in another tab or on an earlier visit. */
   readonly encode?: () => void | Promise<void>
+  /** Set once it is encoded and has its key, unless that takes long. */
+  isShown?: boolean
   message?: WakuMessage
   entry?: OutboxEntry
   /** The ids of its copies at go-waku, whose store drops `meta`. */

@@ -1,5 +1,6 @@
 import { useMemo, useState, useSyncExternalStore } from 'react'
-import { findOrigin, NOTHING_PENDING, PendingList, PosterMemory } from '../post/pending-list.ts'
+import { findOrigin, NOTHING_PENDING, PendingList } from '../post/pending-list.ts'
+import { PosterMemory } from '../post/poster-memory.ts'
 import type { Poster, PosterOptions, PosterState } from '../post/types.ts'
 import type { UseFeedResult } from './feed-source.ts'
 

@@ -128,6 +128,25 @@ describe('indexedDbStorage in a browser', () => {
     expect((await indexedDB.databases()).map((database) => database.name)).not.to.include(name)
   })
 
+  it('learns what another tab has done before it noticed the loss of its lock', async () => {
+    const storage = indexedDbStorage(newName())
+    const outbox = await createOutbox({ lightPush: { push: () => new Promise(() => {}) }, storage })
+    const entry = await outbox.enqueue(text('x'))
+    await waitFor('the outbox has its lock', async () => {
+      const { held = [] } = await navigator.locks.query()
+      return held.some(({ name }) => name?.endsWith(storage.scope))
+    })
+    await storage.put({ ...entry, revision: 9, state: 'stored', finishedAtMs: 1 }, true)
+    // The thief answers as a working tab does, so the outbox doesn't take the lock back.
+    const tabs = new BroadcastChannel(`waku-light/outbox/${storage.scope}/ping`)
+    tabs.onmessage = () => tabs.postMessage('pong')
+    await navigator.locks.request(`waku-light/outbox/${storage.scope}`, { steal: true }, () =>
+      waitFor('the entry is stored', () => outbox.get(entry.id)?.state === 'stored')
+    )
+    tabs.close()
+    await outbox.close()
+  })
+
   it('sends the entries of version 1, while a tab of that version holds its lock', async () => {
     const name = newName()
     const request = indexedDB.open(name, 1)

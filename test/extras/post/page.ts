@@ -13,6 +13,7 @@ export interface Book {
   readonly topic: string
   readonly storage: string | false
   readonly isEncrypted?: boolean
+  readonly around?: string
 }
 
 /** What the latest render shows. `glitches` has the posts that a render had in both lists or in neither. */
@@ -23,9 +24,10 @@ const known = new Map<string, string>()
 let root: ReturnType<typeof createRoot> | undefined
 let latest: Book
 
-function Guestbook({ node, topic, storage, isEncrypted }: Book & { node: LightNode | undefined }) {
+function Guestbook(props: Book & { node: LightNode | undefined }) {
+  const { node, topic, storage, isEncrypted, around } = props
   const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(1) }) : text()
-  const feed = useFeed(node, { contentTopics: [topic] }, { codec })
+  const feed = useFeed(node, { contentTopics: [topic] }, { codec, around })
   const result = usePost(feed, { storage })
   useLayoutEffect(() => {
     const { pending } = (poster = result)

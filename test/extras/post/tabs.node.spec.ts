@@ -90,6 +90,13 @@ describe('posts in the tabs of a browser [slow]', () => {
       .count({ contentTopics: [book.topic] })
       .finally(() => node.close())
   }
+  async function freeze(tab: Page) {
+    const tools = await browser.context.newCDPSession(tab)
+    const setState = (state: 'frozen' | 'active') =>
+      tools.send('Page.setWebLifecycleState', { state })
+    await setState('frozen')
+    return setState
+  }
   /** Posts, and leaves the page before the node can answer. */
   async function postWithoutReply(tab: Page, data: string): Promise<void> {
     await connect(tab)
@@ -168,10 +175,7 @@ describe('posts in the tabs of a browser [slow]', () => {
     await post(frozen, 'a')
     await shows(frozen, ['a'])
     const visible = await open()
-    const tools = await browser.context.newCDPSession(frozen)
-    const setState = (state: 'frozen' | 'active') =>
-      tools.send('Page.setWebLifecycleState', { state })
-    await setState('frozen')
+    const setState = await freeze(frozen)
     await post(visible, 'b') // Without a light node, this tab doesn't wait for the lock yet.
     await connect(visible)
     await shows(visible, ['a', 'b'])
@@ -199,11 +203,33 @@ describe('posts in the tabs of a browser [slow]', () => {
       await second.evaluate(`page.${logOut}('${book.storage}')`)
       for (const tab of [first, second]) await shows(tab, [], [], ['private'])
       expect(await hasSaved(first, book.topic)).to.equal(false)
-      await connect(first)
       await post(first, 'next')
+      await shows(second, [], ['next waiting'], ['private'])
+      await connect(second)
+      await shows(second, ['next'], [], ['private'])
+      await connect(first)
       await shows(first, ['next'], [], ['private'])
     })
   }
+
+  it('logs out although a tab is frozen', async () => {
+    const frozen = await open()
+    await post(frozen, 'private')
+    const visible = await open()
+    const setState = await freeze(frozen)
+    await visible.evaluate((name) => page.deletePendingPosts(name), `${book.storage}`)
+    await setState('active')
+    await shows(frozen, [], [], ['private'])
+  })
+
+  it('sends a post that was written at a damaged link', async () => {
+    book = { ...book, around: 'damaged' }
+    const tab = await open()
+    await connect(tab)
+    await post(tab, 'hello')
+    await waitFor('the post is stored', countStored)
+    await shows(tab, [], [], ['hello'])
+  })
 
   it("without a storage, keeps a post until the light node arrives, but not for the next user's", async () => {
     book = { ...book, storage: false }
