@@ -198,6 +198,59 @@ describe('a poster, in a simulation', () => {
     expect([blind.listed(), blind.statuses()]).to.deep.equal([[], []])
   })
 
+  it('sends a post that a dead link has swallowed with a new timestamp', async () => {
+    const { world, room, pass, stored } = await start()
+    FAULTS.silent(world, 0, 60_000)
+    await room.post('a')
+    await pass(180_000)
+    expect([room.listed(), room.statuses(), stored()]).to.deep.equal([['a'], [], ['a']])
+  })
+
+  /** Publishes a post while the node answers no query, and doesn't say that it has stored it. */
+  async function postUnconfirmed(forMs: number) {
+    const started = await start({}, { reportsClock: false })
+    const { world, room, pass } = started
+    world.apply({
+      kind: 'refusal',
+      nodes: [0],
+      service: 'store',
+      by: 'count',
+      perTenSeconds: 0,
+      forMs
+    })
+    await room.post('a')
+    await pass(1_000)
+    return started
+  }
+
+  it('makes no second copy of an unconfirmed post, however often it is retried', async () => {
+    const { room, pass, stored } = await postUnconfirmed(60_000)
+    for (let click = 0; click < 90; click++) {
+      room.pending()[0]?.retry()
+      await pass(1_000)
+    }
+    expect([room.listed(), stored()]).to.deep.equal([['a'], ['a']])
+  })
+
+  it('is done with a stored post at once if it is older than the loaded pages', async () => {
+    const { world, node, room, pass } = await postUnconfirmed(5_000)
+    await room.leave()
+    for (let count = 0; count < 5; count++) world.network.publish(ROOM, setting.payload())
+    const later = visit(node, { pageSize: 2 })
+    expect(later.statuses()).to.deep.equal(['sending'])
+    await pass(25_000)
+    expect([later.listed().length, later.statuses()]).to.deep.equal([2, []])
+  })
+
+  it("doesn't keep a post as failed once a feed has listed it", async () => {
+    const { world, node, room, pass } = await postUnconfirmed(60_000)
+    world.apply({ kind: 'sleep', forMs: 86_400_000 })
+    await pass(55_000)
+    expect(room.statuses()).to.deep.equal(['ERR_NOT_STORED'])
+    await pass(120_000)
+    expect([room.listed(), visit(node).statuses()]).to.deep.equal([['a'], []])
+  })
+
   it('fails after a day, and can then be retried', async () => {
     const { world, room, pass, stored } = await start()
     FAULTS.down(world, 0, 5_000)
