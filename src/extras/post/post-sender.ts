@@ -2,7 +2,7 @@ import { wallNow } from '../../base/lib/async/clock.ts'
 import { Deadline, until } from '../../base/lib/async/deadline.ts'
 import { Listeners } from '../../base/lib/listeners.ts'
 import { distinctTimes } from '../../base/lib/time.ts'
-import { onConnect } from '../../base/peers/client-peers.ts'
+import { onConnect, type WatchedPeers } from '../../base/peers/client-peers.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { createPusher, type Pusher } from '../../light-push/pusher.ts'
 import { SPREAD, type Spread } from '../../light-push/sending/spread.ts'
@@ -35,7 +35,7 @@ export class PostSender {
     this.#onClosed = onClosed
   }
 
-  get peers(): StoreClient['servicePeers'] | undefined {
+  get peers(): WatchedPeers | undefined {
     return this.#clients?.store.servicePeers
   }
 
