@@ -51,12 +51,13 @@ describe('posts in the tabs of a browser [slow]', () => {
     book = { topic: `/book/1/${++count}/plain`, storage: `book ${count}` }
   })
   afterEach(async () => {
-    await Promise.all(
-      browser.context
-        .pages()
-        .slice(1)
-        .map((tab) => tab.close())
-    )
+    const [blank, ...tabs] = browser.context.pages()
+    await Promise.all(tabs.map((tab) => tab.close()))
+    // A listed post stays saved until the outbox has confirmed it, so a test can leave one behind.
+    const tools = await browser.context.newCDPSession(blank as Page)
+    const { origin } = new URL(served.url)
+    await tools.send('Storage.clearDataForOrigin', { origin, storageTypes: 'indexeddb' })
+    await tools.detach()
     expect(errors.splice(0)).to.deep.equal([])
   })
   after(async () => {
@@ -84,6 +85,8 @@ describe('posts in the tabs of a browser [slow]', () => {
     })
   const hasSaved = async (tab: Page, words: string) =>
     (await tab.evaluate(() => page.dump())).includes(words)
+  const dropsContent = (tab: Page) =>
+    waitFor('the content is deleted', async () => !(await hasSaved(tab, '"payload"')))
   async function countStored(): Promise<number> {
     const node = await createLightNode({ serviceNodes: [address] })
     return await new StoreClient(node)
@@ -111,9 +114,11 @@ describe('posts in the tabs of a browser [slow]', () => {
       const [first, second] = [await open(), await open()]
       await post(first, 'my diary')
       for (const tab of [second, await open(first)]) await shows(tab, [], ['my diary waiting'])
+      expect(await hasSaved(first, '"payload"')).to.equal(true)
       expect(await hasSaved(first, 'my diary')).to.equal(!isEncrypted)
       await Promise.all([connect(first), connect(second)])
       for (const tab of [first, second]) await shows(tab, ['my diary'])
+      await dropsContent(first)
       expect(await countStored()).to.equal(1)
     })
 
@@ -126,7 +131,7 @@ describe('posts in the tabs of a browser [slow]', () => {
       await shows(await open(tab, leadMs), [], ['spam waiting'])
       await connect(tab)
       await shows(tab, [], [], ['spam'])
-      await waitFor('the content is deleted', async () => !(await hasSaved(tab, 'spam')))
+      await dropsContent(tab)
       expect(await countStored()).to.equal(0)
     })
   }
@@ -153,7 +158,7 @@ describe('posts in the tabs of a browser [slow]', () => {
     await connect(await open(tab))
     await shows(tab, ['fine'], failed)
     await tab.evaluate(() => page.poster.pending.forEach(({ discard }) => discard()))
-    await waitFor('the content is deleted', async () => !(await hasSaved(tab, 'junk')))
+    await dropsContent(tab)
   })
 
   it('is waiting as soon as the device is offline', async () => {
