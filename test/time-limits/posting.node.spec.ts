@@ -198,6 +198,18 @@ describe('a poster, in a simulation', () => {
     expect([blind.listed(), blind.statuses()]).to.deep.equal([[], []])
   })
 
+  it('is done with a post that was stored and removed while nobody had subscribed', async () => {
+    const { world, room, pass } = await start()
+    await room.post('a')
+    await room.leave()
+    await pass(10_000)
+    world.network.archive.remove('a')
+    expect(room.statuses()).to.deep.equal(['sending'])
+    const leave = room.subscribe(() => {})
+    await pass(70_000).finally(leave)
+    expect([room.listed(), room.statuses()]).to.deep.equal([[], []])
+  })
+
   it('sends a post that a dead link has swallowed with a new timestamp', async () => {
     const { world, room, pass, stored } = await start()
     FAULTS.silent(world, 0, 60_000)

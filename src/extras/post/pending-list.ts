@@ -9,7 +9,7 @@ import { FEED_ORIGINS, type FeedOrigin } from '../../store/feed/create-feed.ts'
 import type { FeedState } from '../../store/feed/types.ts'
 import { createPost, type Post } from './post.ts'
 import type { PostQueue } from './post-queue.ts'
-import { type Content, PosterMemory } from './poster-memory.ts'
+import { type Content, PosterMemory, type Source } from './poster-memory.ts'
 import type { PendingPost, PosterOptions, PosterState, PostOptions } from './types.ts'
 
 /** A stored post waits this long for the feed, and for this many of its polls. Then the operator must have removed it. */
@@ -21,8 +21,7 @@ export const NOTHING_PENDING: PosterState<never> = /* @__PURE__ */ Object.freeze
   error: undefined
 })
 
-interface Row<T> {
-  readonly queue: PostQueue
+interface Row<T> extends Source {
   shown?: PendingPost<T>
 }
 
@@ -89,8 +88,7 @@ export class PendingList<T> {
         listener()
       }
     }
-    const update = (): void => {
-      listener()
+    const startTimers = (): void => {
       for (const post of this.#rows.keys()) {
         if (post.entry?.state === 'stored' && !timers.has(post)) {
           const dueAt = reader.updates + LISTING_POLLS
@@ -101,6 +99,12 @@ export class PendingList<T> {
         }
       }
     }
+    const update = (): void => {
+      listener()
+      startTimers()
+    }
+    this.#memory.pending = this.#rows
+    startTimers()
     const ended = new AbortController()
     for (const event of ['online', 'offline']) {
       globalThis.addEventListener?.(event, update, { signal: ended.signal })
@@ -118,18 +122,15 @@ export class PendingList<T> {
 
   /** Returns the posts that this state of the feed lacks, as the same object until they change. */
   select(feed: FeedState<unknown>): PosterState<T> {
-    const { contentTopics = [] } = this.#origin.criteria
     this.#ids = feed.messages === this.#feed?.messages ? this.#ids : undefined
     this.#feed = feed
-    for (const queue of this.#queues) {
-      for (const post of queue.posts) {
-        const isOurs =
-          contentTopics.includes(post.contentTopic) ||
-          post.contentTopic === (contentTopics[0] ?? '')
-        if (isOurs && !this.#rows.has(post) && !this.#done.has(post)) {
-          this.#rows.set(post, { queue })
-        }
+    for (const [post, source] of this.#memory.pending) {
+      if (this.#queues.includes(source.queue)) {
+        this.#addRow(post, source)
       }
+    }
+    for (const queue of this.#queues) {
+      queue.posts.forEach((post) => this.#addRow(post, { queue, cleared: queue.cleared }))
     }
     const pending = [...this.#rows].flatMap(([post, row]) => this.#show(post, row, feed) ?? [])
     const { error } = this.#queues.at(-1) as PostQueue
@@ -142,16 +143,30 @@ export class PendingList<T> {
     return this.#state
   }
 
+  #addRow(post: Post, { queue, cleared }: Source): void {
+    const { contentTopics = [] } = this.#origin.criteria
+    const isOurs =
+      contentTopics.includes(post.contentTopic) || post.contentTopic === (contentTopics[0] ?? '')
+    if (isOurs && !this.#rows.has(post) && !this.#done.has(post)) {
+      this.#rows.set(post, { queue, cleared })
+    }
+  }
+
   #show(post: Post, row: Row<T>, feed: FeedState<unknown>): PendingPost<T> | undefined {
     const { key, aliases = [], error } = post
-    const { queue, shown } = row
+    const { queue, cleared, shown } = row
     const ids = (this.#ids ??= new Set(feed.messages.map(({ id }) => id)))
     if (ids.has(key) || aliases.some((id) => ids.has(id))) {
       this.#done.add(post)
       queue.confirm(post)
     }
     const decoded = this.#decode(post, queue)
-    if (post.isGone || this.#done.has(post) || !mayBeListed(post, feed, decoded)) {
+    if (
+      post.isGone ||
+      cleared.aborted ||
+      this.#done.has(post) ||
+      !mayBeListed(post, feed, decoded)
+    ) {
       this.#rows.delete(post)
       return undefined
     }

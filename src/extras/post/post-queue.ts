@@ -75,9 +75,14 @@ export class PostQueue {
     this.#name = name
   }
 
+  /** Aborted by the next call of {@link clear}. */
+  get cleared(): AbortSignal {
+    return this.#cleared.signal
+  }
+
   /** Loads the saved posts, and sends them. */
   open(): Promise<DurableOutbox> {
-    this.#opening ??= this.#open(this.#cleared.signal)
+    this.#opening ??= this.#open(this.cleared)
     return this.#opening
   }
 

@@ -107,6 +107,16 @@ describe('posts in the tabs of a browser [slow]', () => {
     await post(tab, data).catch(() => {})
     await waitFor('the post is stored', countStored)
   }
+  /** Returns a tab without a light node, whose post another tab has sent and confirmed. */
+  async function openWithStoredPost(data: string): Promise<Page> {
+    const [tab, sender] = [await open(), await open()]
+    await post(tab, data)
+    await connect(sender)
+    await dropsContent(tab)
+    await shows(sender, [data])
+    await shows(tab, [], [`${data} waiting`])
+    return tab
+  }
 
   for (const isEncrypted of [false, true]) {
     it(`shows ${isEncrypted ? 'an encrypted' : 'a plain'} post in all tabs and after a reload, and sends it once`, async () => {
@@ -144,6 +154,31 @@ describe('posts in the tabs of a browser [slow]', () => {
     await post(tab, 'next')
     await shows(tab, ['hello', 'next'])
     expect(await countStored()).to.equal(2)
+  })
+
+  it('keeps a stored post pending while the hook changes to a feed that has yet to list it', async () => {
+    const tab = await openWithStoredPost('hello')
+    await connect(tab)
+    await shows(tab, ['hello'])
+  })
+
+  for (const [what, change] of Object.entries({
+    room: { topic: '/book/1/other/plain' },
+    storage: { storage: 'other' },
+    key: { isEncrypted: false }
+  })) {
+    it(`doesn't take a stored post along to another ${what}`, async () => {
+      book = { ...book, isEncrypted: true }
+      const tab = await openWithStoredPost('private')
+      await tab.evaluate((given) => page.show(given), { ...book, ...change })
+      await shows(tab, [], [], ['private'])
+    })
+  }
+
+  it('forgets a stored post at a logout too', async () => {
+    const tab = await openWithStoredPost('private')
+    await tab.evaluate((name) => page.deletePendingPosts(name), `${book.storage}`)
+    await shows(tab, [], [], ['private'])
   })
 
   it('fails only a refused post, and still has its reason after a reload', async () => {
