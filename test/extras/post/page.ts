@@ -1,5 +1,6 @@
 // A guestbook in a browser tab, for tabs.node.spec.ts.
 import { createElement, StrictMode, useLayoutEffect } from 'react'
+import { flushSync } from 'react-dom'
 import { createRoot } from 'react-dom/client'
 import { text } from 'waku-light'
 import { encrypted } from 'waku-light/encryption'
@@ -13,6 +14,8 @@ export interface Book {
   readonly topic: string
   readonly storage: string | false
   readonly isEncrypted?: boolean
+  /** Each byte of the key. */
+  readonly keyByte?: number
   readonly around?: string
 }
 
@@ -25,8 +28,8 @@ let root: ReturnType<typeof createRoot> | undefined
 let latest: Book
 
 function Guestbook(props: Book & { node: LightNode | undefined }) {
-  const { node, topic, storage, isEncrypted, around } = props
-  const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(1) }) : text()
+  const { node, topic, storage, isEncrypted, keyByte = 1, around } = props
+  const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(keyByte) }) : text()
   const feed = useFeed(node, { contentTopics: [topic] }, { codec, around })
   const result = usePost(feed, { storage })
   useLayoutEffect(() => {
@@ -50,6 +53,12 @@ export function show(book: Book, node?: LightNode): void {
   latest = book
   root ??= createRoot(document.createElement('div'))
   root.render(createElement(StrictMode, null, createElement(Guestbook, { ...book, node })))
+}
+
+/** Changes the guestbook, and returns the pending posts of the very first render. */
+export function change(book: Book): string[] {
+  flushSync(() => show(book))
+  return shown.pending
 }
 
 /** Gives it a new light node. */

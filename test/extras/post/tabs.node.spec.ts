@@ -165,12 +165,13 @@ describe('posts in the tabs of a browser [slow]', () => {
   for (const [what, change] of Object.entries({
     room: { topic: '/book/1/other/plain' },
     storage: { storage: 'other' },
-    key: { isEncrypted: false }
+    key: { keyByte: 2 }
   })) {
     it(`doesn't take a stored post along to another ${what}`, async () => {
       book = { ...book, isEncrypted: true }
       const tab = await openWithStoredPost('private')
-      await tab.evaluate((given) => page.show(given), { ...book, ...change })
+      const first = await tab.evaluate((given) => page.change(given), { ...book, ...change })
+      expect(first).to.deep.equal([])
       await shows(tab, [], [], ['private'])
     })
   }
