@@ -1,3 +1,4 @@
+import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { expect } from 'chai'
 import { type Codec, createFeed, type FeedOptions, json, StoreClient, text } from 'waku-light'
 import { encrypted } from 'waku-light/encryption'
@@ -234,6 +235,32 @@ describe('a poster, in a simulation', () => {
     await pass(1_000)
     return started
   }
+
+  it('lists a post for a public key once, if a stranger replays it under its second id', async () => {
+    const { world, node, stored } = await start()
+    const privateKey = SECRET.key
+    const publicKey = secp256k1.getPublicKey(new Uint8Array(32).fill(2), false)
+    const codec = encrypted(text(), { privateKey, publicKey })
+    const { archive } = world.network
+    const add = archive.add.bind(archive)
+    let offsetNs = 1_000_000n // Every other replay comes before its original.
+    archive.add = (message, pubsubTopic) => {
+      const payload = message.payload.slice()
+      payload.set(secp256k1.Point.fromBytes(payload.slice(0, 65)).negate().toBytes(false))
+      const timestamp = message.timestamp! + (offsetNs *= -1n)
+      add({ ...message, payload, timestamp }, pubsubTopic)
+      return add(message, pubsubTopic)
+    }
+    const room = visit(node, { codec })
+    const texts = Array.from({ length: 12 }, (_, index) => `post ${index}`)
+    for (const data of texts) await world.waitFor(room.post(data), 10_000)
+    await room.leave() // So the feed learns of both copies at once.
+    await world.passUntil(() => stored().length === 2 * texts.length, 60_000)
+    const leave = room.subscribe(() => {})
+    await world.passUntil(() => room.listed().includes(texts.at(-1)), 60_000, 20).finally(leave)
+    expect(room.listed()).to.have.members(texts)
+    expect(room.statuses()).to.deep.equal([])
+  })
 
   it('makes no second copy of an unconfirmed post, however often it is retried', async () => {
     const { room, pass, stored } = await postUnconfirmed(60_000)

@@ -2,6 +2,7 @@ import { whenReady } from '../../base/lib/async/when-ready.ts'
 import { createRequestId, toHex } from '../../base/lib/bytes.ts'
 import { assertKnownKeys } from '../../base/lib/checks.ts'
 import { assertCodec } from '../../base/message/content.ts'
+import { idOfTwin } from '../../base/message/identity.ts'
 import {
   DEFAULT_MAX_MESSAGE_BYTES,
   messageHash,
@@ -35,7 +36,7 @@ export interface Post {
   isShown?: boolean
   message?: WakuMessage
   entry?: OutboxEntry
-  /** The ids of its copies at go-waku, whose store drops `meta`. */
+  /** The other ids of its copies: at go-waku, whose store drops `meta`, or in a replay for a public key. */
   aliases?: readonly string[]
   error?: Error | undefined
   /** Set once a feed has listed it, which proves that it is stored. */
@@ -95,6 +96,8 @@ export function updatePost(post: Post, entry: OutboxEntry): void {
     post.aliases = entry.sent.map(({ pubsubTopic, timestamp }) =>
       toHex(messageHash(pubsubTopic, { ...message, timestamp, meta: undefined }))
     )
+  } else if (message !== undefined) {
+    post.aliases ??= [0n, 1n].flatMap((parity) => idOfTwin(message, parity) ?? [])
   }
 }
 

@@ -45,7 +45,7 @@ export class FeedList<T> {
   /** The anchor from which `follow` has last started. */
   #from: string | undefined
   readonly #createdAtMs = monotonicNowWithSleep()
-  /** The listed copy of each message, by id. */
+  /** The listed copy of each message, by {@link toSharedId}. */
   #listed: Map<string, DecodedMessage<T>>
   /** The other copies. One of them is listed if that one is removed. */
   readonly #unlisted: DecodedMessage<T>[] = []
@@ -95,9 +95,10 @@ export class FeedList<T> {
 
   /** Returns true for the first copy of a message, so that a later one never moves it. */
   readonly #admit = (copy: DecodedMessage<T>): boolean => {
-    const isListed = (this.#listed.get(copy.id) ?? copy) === copy
+    const id = toSharedId(copy)
+    const isListed = (this.#listed.get(id) ?? copy) === copy
     if (isListed) {
-      this.#listed.set(copy.id, copy)
+      this.#listed.set(id, copy)
     } else {
       this.#unlisted.push(copy)
     }
@@ -179,8 +180,13 @@ export function timeOf(anchor: string): bigint {
   return readAnchor(anchor).timestamp ?? 0n
 }
 
+/** Returns the id that all copies of a message have. */
+function toSharedId({ id, replayId = id }: DecodedMessage): string {
+  return replayId
+}
+
 function byId<T>(messages: readonly DecodedMessage<T>[]): Map<string, DecodedMessage<T>> {
-  return new Map(messages.map((one) => [one.id, one]))
+  return new Map(messages.map((one) => [toSharedId(one), one]))
 }
 
 function toEntry({ anchor, pubsubTopic, meta }: DecodedMessage): Entry {
