@@ -1,9 +1,9 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import type { ClientComponents, NetworkConfig, ServicePeer, ServicePeers } from 'waku-light'
+import type { ServicePeer, ServicePeers } from 'waku-light'
 import { Deadline } from '../../src/base/lib/async/deadline.ts'
 import { exchange } from '../../src/base/peers/requests/request.ts'
-import { NETWORK } from '../helpers/fake-peers.ts'
+import { FakePeers } from '../helpers/fake-peers.ts'
 import { connectInMemory, type MemoryConnection } from '../node/helpers/memory-connection.ts'
 import { assertInvariant } from './assertions.ts'
 import type { Random } from './random.ts'
@@ -28,31 +28,18 @@ export interface RemoteBehaviour {
 }
 
 /** Service peers over real muxers in memory. The {@link RemoteBehaviour} runs a script on each stream. */
-export class MemoryPeers implements ServicePeers, ClientComponents {
+export class MemoryPeers extends FakePeers {
   readonly #remote: RemoteBehaviour
   readonly #random: Random
   readonly #connections = new Map<string, MemoryConnection>()
-  /** All requests so far, with their protocols. */
-  readonly requests: { readonly protocol: string; readonly bytes: Uint8Array }[] = []
 
   constructor(random: Random, remote: RemoteBehaviour) {
+    super(remote.protocols.map((_, index) => ({ peerId: `peer-${index}` })))
     this.#random = random
     this.#remote = remote
     for (const [index, protocol] of remote.protocols.entries()) {
       this.#connect(`peer-${index}`, protocol)
     }
-  }
-
-  get servicePeers(): ServicePeers {
-    return this
-  }
-
-  async network(): Promise<NetworkConfig> {
-    return NETWORK
-  }
-
-  candidates(): readonly ServicePeer[] {
-    return Array.from(this.#connections.keys(), (peerId) => ({ peerId }))
   }
 
   async request({ peerId }: ServicePeer, request: Request, signal: AbortSignal): Promise<Reply> {

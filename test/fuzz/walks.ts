@@ -1,9 +1,10 @@
 import { toHex } from 'waku-light/message'
-import { STORE_BETA4, STORE_QUERY_3, StoreClient, type StoredMessage } from 'waku-light/store'
+import { STORE_BETA4, STORE_QUERY_3, type StoreClient, type StoredMessage } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import { STORE_BETA2_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
+import { createStore } from '../helpers/fake-peers.ts'
 import { CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { assertInvariant, waitForCall } from './assertions.ts'
 import { forgeResponse } from './forge-response.ts'
@@ -59,7 +60,7 @@ export async function fuzzWalk(random: Random): Promise<number> {
     onSilence: () => controller.abort(reason)
   })
   const protocols = [STORE_QUERY_3, STORE_BETA4, STORE_BETA2]
-  const client = new StoreClient(peers, {
+  const client = createStore(peers, {
     protocols,
     platform: { now: () => NOW, sleep: async () => undefined }
   })

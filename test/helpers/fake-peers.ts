@@ -1,10 +1,21 @@
-import type { ClientComponents, NetworkConfig, ServicePeer, ServicePeers } from 'waku-light'
+import type {
+  ClientComponents,
+  KnownPeer,
+  NetworkConfig,
+  ServicePeer,
+  ServicePeers
+} from 'waku-light'
 import {
   LimitExceededError,
   RemoteStatusError,
   UnsupportedError,
   type WakuLightError
 } from 'waku-light/errors'
+import { StoreClient, type StoreClientInit } from 'waku-light/store'
+import { Listeners } from '../../src/base/lib/listeners.ts'
+import { Pace } from '../../src/base/peers/limits/pace.ts'
+import type { Clock } from '../../src/base/peers/limits/rate-limit.ts'
+import { serviceOf } from '../../src/base/peers/model/peer.ts'
 
 type ExchangeRequest = Parameters<ServicePeers['request']>[1]
 type ExchangeReply = Awaited<ReturnType<ServicePeers['request']>>
@@ -37,6 +48,38 @@ export interface FakePeer {
 /** The default network. */
 export const NETWORK: NetworkConfig = { clusterId: 1, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
 
+/** A node as clients see it. It has a real request queue, and never counts as failing or silent. */
+export function createPeer(
+  node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex'>,
+  clock?: Partial<Clock>
+): ServicePeer {
+  const pace = new Pace(32, Infinity, clock)
+  return {
+    peerId: node.peerId,
+    listIndex: node.listIndex,
+    pace,
+    get shards() {
+      return node.shards
+    },
+    get retryAfterMs() {
+      return pace.retryAfterMs
+    },
+    lacksService: false,
+    isFailing: false,
+    isUnresponsive: false,
+    isRedialing: false,
+    isDownloading: false,
+    reachedAtMs: -Infinity,
+    dropError: undefined,
+    hasId: (peerId) => peerId === node.peerId,
+    mayOffer: () => true,
+    mayBeSending: () => false,
+    probe: async () => {},
+    recheck() {},
+    demote() {}
+  }
+}
+
 /** Service peers with scripted responses. Records all requests. */
 export class FakePeers implements ServicePeers, ClientComponents {
   readonly requests: FakeRequest[] = []
@@ -45,12 +88,16 @@ export class FakePeers implements ServicePeers, ClientComponents {
   /** Number of requests that were neither answered nor aborted. */
   pending = 0
   networkCalls = 0
+  closing = new AbortController().signal
+  isConnected = true
+  peers: readonly KnownPeer[] = []
+  /** The clock of the request queues. Set it before the first request. */
+  clock: Partial<Clock> | undefined
+  /** The listeners of `onChange`. */
+  readonly changes = new Listeners<void>()
   readonly #peers: readonly FakePeer[]
-  /** When each peer last answered "too many requests". It is then left alone for a second. */
-  readonly #refusedAtMs = new Map<string, number>()
-  /** Merged reads tell listed peers apart by identity. */
-  readonly #listed = new Map<FakePeer, ServicePeer>()
-  readonly #now: () => number
+  /** By peer id and service. */
+  readonly #services = new Map<string, ServicePeer>()
   readonly #network: (signal: AbortSignal) => NetworkConfig | Promise<NetworkConfig>
 
   constructor(
@@ -58,10 +105,10 @@ export class FakePeers implements ServicePeers, ClientComponents {
     network:
       | NetworkConfig
       | ((signal: AbortSignal) => NetworkConfig | Promise<NetworkConfig>) = NETWORK,
-    now: () => number = Date.now
+    clock?: Partial<Clock>
   ) {
     this.#peers = peers
-    this.#now = now
+    this.clock = clock
     this.#network = typeof network === 'function' ? network : () => network
   }
 
@@ -70,28 +117,35 @@ export class FakePeers implements ServicePeers, ClientComponents {
     return this
   }
 
+  get [Symbol.toStringTag](): string {
+    return 'ServicePeers'
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.changes.add(listener)
+  }
+
+  async waitForConnection(): Promise<void> {}
+
+  async connect(): Promise<void> {}
+
+  async dial(): Promise<void> {}
+
+  findNetworkError(): undefined {}
+
   async network(signal: AbortSignal): Promise<NetworkConfig> {
     this.networkCalls++
     return await this.#network(signal)
   }
 
   /** Returns the peers in the given order, with rate-limited ones last. */
-  candidates(): readonly ServicePeer[] {
+  candidates([protocol = '']: readonly string[] = []): readonly ServicePeer[] {
     return this.#peers
       .map((peer) => {
-        const refusedAtMs = this.#refusedAtMs.get(peer.peerId) ?? -Infinity
-        const retryAfterMs = Math.max(0, Math.min(1000, refusedAtMs + 1000 - this.#now()))
-        const candidate = this.#listed.get(peer) ?? {
-          peerId: peer.peerId,
-          listIndex: peer.listIndex,
-          get shards() {
-            return peer.shards
-          }
-        }
-        if (peer.listIndex !== undefined) {
-          this.#listed.set(peer, candidate)
-        }
-        return Object.assign(candidate, { retryAfterMs })
+        const key = `${peer.peerId} ${serviceOf(protocol)}`
+        const service = this.#services.get(key) ?? createPeer(peer, this.clock)
+        this.#services.set(key, service)
+        return service
       })
       .sort((a, b) => Number(a.retryAfterMs > 0) - Number(b.retryAfterMs > 0))
   }
@@ -100,11 +154,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
     const status = error instanceof RemoteStatusError ? ` ${error.statusCode}` : ''
     const verdict = error === undefined ? 'good' : `${(error as WakuLightError).code}${status}`
     this.notes.push(`${peerId}: ${verdict}`)
-    if (error === undefined) {
-      this.#refusedAtMs.delete(peerId)
-    } else if (status === ' 429') {
-      this.#refusedAtMs.set(peerId, this.#now())
-    }
+    this.#services.get(`${peerId} ${serviceOf(protocols[0] ?? '')}`)?.pace.report(error)
     if (protocols.length === 0) {
       throw new Error('a note for nothing')
     }
@@ -145,6 +195,12 @@ export class FakePeers implements ServicePeers, ClientComponents {
       this.pending--
     }
   }
+}
+
+/** Creates a store client, and runs the request queues of its nodes on the same clock. */
+export function createStore(peers: FakePeers, init: StoreClientInit): StoreClient {
+  peers.clock = init.platform
+  return new StoreClient(peers, init)
 }
 
 /** A response that never arrives; rejects when the request is aborted. */

@@ -52,7 +52,7 @@ export class LimitedNode {
       ...push3Peer({}, `dead ${index}`),
       dial: () => Promise.reject(new ConnectionError('down'))
     }))
-    this.peers = new FakePeers([node, ...dead], NETWORK, this.platform.now)
+    this.peers = new FakePeers([node, ...dead], NETWORK, this.platform)
     this.lightPush = new LightPushClient(this.peers, { platform: this.platform })
   }
 

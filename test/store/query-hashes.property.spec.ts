@@ -2,12 +2,12 @@ import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { hasErrorCode } from 'waku-light/errors'
 import { toHex, toPubsubTopic } from 'waku-light/message'
-import { StoreClient } from 'waku-light/store'
+import { type StoreClient } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { DERIVED } from '../../src/base/lib/checks.ts'
 import { Archive, inHashOrder } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
-import { FakePeers, NETWORK } from '../helpers/fake-peers.ts'
+import { createStore, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { FAULTS, type Fault, faultyPeer } from './random-walks.ts'
 
@@ -62,7 +62,7 @@ describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
         const peers = new FakePeers([
           faultyPeer('peer', archive, [STORE_QUERY_3_PROTOCOL], () => faults.shift())
         ])
-        const client = new StoreClient(peers, { platform: { sleep: async () => undefined } })
+        const client = createStore(peers, { platform: { sleep: async () => undefined } })
         const criteria = { contentTopics, timeStart, timeEnd, [DERIVED]: true } // The times are in 1970.
         let found: string[] = []
         let position: string | undefined

@@ -46,10 +46,9 @@ describe('StoreClient, results reported to the service peers', () => {
     }
   })
 
-  it('reports each page of several nodes', async () => {
+  it('reports only the bad pages of a merged read, whose good ones must not change the ranking', async () => {
     const peers = new FakePeers([filled('good'), garbage])
     await collect(new StoreClient(peers).queryPages(CRITERIA, { strategy: sources(2) }))
-    expect(peers.notes).to.include('bad: ERR_INVALID_MESSAGE')
-    expect(peers.notes).to.include('good: good')
+    expect(new Set(peers.notes)).to.deep.equal(new Set(['bad: ERR_INVALID_MESSAGE']))
   })
 })

@@ -3,6 +3,7 @@ import { ConnectionError } from 'waku-light/errors'
 import { downloadFile, type FileProgress, type UploadOptions, uploadFile } from 'waku-light/files'
 import { messageSizeBytes } from 'waku-light/internal'
 import { toPubsubTopic } from 'waku-light/message'
+import { Deadline, delay } from '../../../src/base/lib/async/deadline.ts'
 import { MAX_FILE_BYTES } from '../../../src/extras/files/reference.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { type FakeRequest, NETWORK } from '../../helpers/fake-peers.ts'
@@ -239,7 +240,11 @@ describe('uploadFile', () => {
     const answer = node.answer.bind(node)
     Object.assign(node, {
       async answer(request: FakeRequest) {
-        await new Promise((resolve) => setTimeout(resolve, 3_000))
+        const upload = new Deadline([request.signal])
+        for (let ms = 0; ms < 3_000; ms += 500) {
+          await delay(500)
+          upload.allow() // as the link does while it is sending
+        }
         return answer(request)
       }
     })

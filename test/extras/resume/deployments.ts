@@ -18,7 +18,6 @@ export async function simulateDeployment(seed: number): Promise<string[]> {
   const archive = createMemoryArchive()
   const problems: string[] = []
   const pass = (ms: number): Promise<void> => time.runUntil(time.nowMs + ms)
-  const peers = Array.from({ length: nodes.count }, (_, index) => ({ peerId: `${index}` }))
   const topics = Array.from({ length: 1 + random.int(3) }, (_, index) => ({
     contentTopic: `/app/1/${index}/proto`,
     maxMessages: random.pick([4, 10_000])
@@ -47,7 +46,7 @@ export async function simulateDeployment(seed: number): Promise<string[]> {
     }
     askedAtMs.push(...nodes.sent.slice(askedAtMs.length).map(() => time.nowMs))
     const follower = createFollower(
-      { archive, store: nodes.client(signal), node: { servicePeers: { candidates: () => peers } } },
+      { archive, store: nodes.client(signal), node: { servicePeers: nodes.createPeers() } },
       {
         onChange: () => {},
         clock: () => time.nowMs,

@@ -20,7 +20,6 @@ async function simulate(seed: number, stopsTimers = false): Promise<string[]> {
   const time = new FakeClock({ startMs: 1_700_000_000_000 })
   const nodes = new Nodes(time, random)
   const archive = createMemoryArchive()
-  const peers = Array.from({ length: nodes.count }, (_, index) => ({ peerId: `${index}` }))
   const firstCount = random.pick([2, 8, Infinity])
   const problems: string[] = []
   const pass = (ms: number): Promise<void> => time.runUntil(time.nowMs + ms)
@@ -37,7 +36,7 @@ async function simulate(seed: number, stopsTimers = false): Promise<string[]> {
     nodes.sent.push({
       message: { ...fields, messageHash: random.bytes(32), timestamp },
       sentMs: time.nowMs,
-      arrivalsMs: peers.map(() => arrivalMs),
+      arrivalsMs: Array.from({ length: nodes.count }, () => arrivalMs),
       isBroken: false
     })
   }
@@ -45,7 +44,7 @@ async function simulate(seed: number, stopsTimers = false): Promise<string[]> {
   function start(): ReturnType<typeof createFollower> {
     stop.abort()
     stop = new AbortController()
-    const node = { servicePeers: { candidates: () => peers } }
+    const node = { servicePeers: nodes.createPeers() }
     const follower = createFollower(
       { archive, store: nodes.client(stop.signal), node },
       {

@@ -5,6 +5,7 @@ import type { StoredMessage } from 'waku-light/store'
 import { compareMessages } from '../../../src/base/message/order.ts'
 import type { Random } from '../../fuzz/random.ts'
 import type { FakeClock } from '../../helpers/fake-clock.ts'
+import { FakePeers } from '../../helpers/fake-peers.ts'
 
 const HOUR = 3_600_000
 
@@ -75,6 +76,11 @@ export class Nodes {
       isBroken: random.chance(0.02)
     })
     return message
+  }
+
+  /** The list of these nodes. Their requests go through {@link Nodes.client}. */
+  createPeers(): FakePeers {
+    return new FakePeers(Array.from({ length: this.count }, (_, index) => ({ peerId: `${index}` })))
   }
 
   /** A store client that a tab uses. */

@@ -75,10 +75,7 @@ class Tab {
             }
           : undefined,
         node: {
-          servicePeers: {
-            candidates: () =>
-              Array.from({ length: nodes.count }, (_, index) => ({ peerId: `${index}` }))
-          }
+          servicePeers: nodes.createPeers()
         }
       },
       {

@@ -17,7 +17,12 @@ import {
 } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failureOf, messageAt } from '../../helpers/collect.ts'
-import { type FakePeer, FakePeers, type FakeRequest } from '../../helpers/fake-peers.ts'
+import {
+  createStore,
+  type FakePeer,
+  FakePeers,
+  type FakeRequest
+} from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 
 const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
@@ -288,8 +293,10 @@ describe('StoreClient, if a node fails during a walk', () => {
       const twice = fault === broken || fault === expired
       const times = twice ? [1, 2] : [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11] // 30 s of pauses
       const faults = Object.fromEntries(times.map((time) => [time, fault]))
-      const peers = new FakePeers([failing(archivePeer(filled()), faults)])
-      const client = new StoreClient(peers, { platform: { sleep: async () => undefined } })
+      const node = failing(archivePeer(filled()), faults)
+      const client = createStore(new FakePeers([node]), {
+        platform: { sleep: async () => undefined }
+      })
       const messages: unknown[] = []
       const error = await failureOf('ERR_INCOMPLETE_HISTORY', async () => {
         for await (const message of client.query(CRITERIA, { pageLimit: 2 })) {
@@ -297,12 +304,12 @@ describe('StoreClient, if a node fails during a walk', () => {
         }
       })
       expect(messages).to.have.length(2)
-      const before = peers.requests.length
+      const peers = new FakePeers([node])
       const rest = await collect(
         new StoreClient(peers).queryPages(CRITERIA, { position: error.position, pageLimit: 2 })
       )
       expect(textsOf(rest)).to.deep.equal(['2', '3', '4', '5'])
-      expect(query(peers.requests[before] as FakeRequest).paginationCursor).to.have.length(32)
+      expect(query(peers.requests[0] as FakeRequest).paginationCursor).to.have.length(32)
     }
   })
 
@@ -310,7 +317,7 @@ describe('StoreClient, if a node fails during a walk', () => {
     const faults = { 1: status(429), 2: status(429), 3: status(429), 5: status(429) }
     const peers = new FakePeers([failing(archivePeer(filled()), faults)])
     const waits: number[] = []
-    const client = new StoreClient(peers, {
+    const client = createStore(peers, {
       platform: {
         now: () => 0,
         sleep: async (ms) => {
@@ -338,9 +345,7 @@ describe('StoreClient, if a node fails during a walk', () => {
       archivePeer(filled(), 'free')
     ])
     const sleep = (): Promise<void> => new Promise(() => undefined) // never resolves
-    const [page] = await collect(
-      new StoreClient(peers, { platform: { sleep } }).queryPages(CRITERIA)
-    )
+    const [page] = await collect(createStore(peers, { platform: { sleep } }).queryPages(CRITERIA))
     expect(page?.peerId).to.equal('free')
   })
 

@@ -8,7 +8,7 @@ import {
 } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failure, failureOf, hashesOf, messageAt } from '../../helpers/collect.ts'
-import { FakePeers } from '../../helpers/fake-peers.ts'
+import { createPeer, FakePeers } from '../../helpers/fake-peers.ts'
 import {
   archivePeer,
   CONTENT_TOPIC,
@@ -47,7 +47,9 @@ describe('StoreClient.lookup', () => {
 
   it('asks a node that was known by its address before its peer id was known', async () => {
     const peers = new FakePeers([archivePeer(filled(), 'a')])
-    peers.candidates = () => [{ peerId: 'a', hasId: (id) => id === 'address of a' }]
+    peers.candidates = () => [
+      { ...createPeer({ peerId: 'a' }), hasId: (id) => id === 'address of a' }
+    ]
     const found = await new StoreClient(peers).has(hashes.slice(0, 1), { peerId: 'address of a' })
     expect(found).to.deep.equal([true])
   })

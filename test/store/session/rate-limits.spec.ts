@@ -5,7 +5,7 @@ import { StoreClient } from '../../../src/store/index.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { collect } from '../../helpers/collect.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
-import { type FakePeer, FakePeers } from '../../helpers/fake-peers.ts'
+import { createStore, type FakePeer, FakePeers } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC } from '../../helpers/store-peers.ts'
 import { caught } from '../../node/helpers/caught.ts'
 
@@ -16,7 +16,7 @@ describe('StoreClient, if every node is rate limited', () => {
       answer: () => encodeStoreQueryResponse({ requestId: 'N/A', statusCode: 429, messages: [] })
     }
     const sleep = (): never => expect.fail('it waits')
-    const client = new StoreClient(new FakePeers([busy]), { platform: { sleep } })
+    const client = createStore(new FakePeers([busy]), { platform: { sleep } })
     const query = client.query({ contentTopics: [CONTENT_TOPIC] }, { timeoutMs: 400 })
     const error = await caught(collect(query))
     expect(error).to.include({ code: 'ERR_INCOMPLETE_HISTORY' })
@@ -32,7 +32,7 @@ describe('StoreClient, if every node is rate limited', () => {
     const sleep = async (ms: number): Promise<void> => {
       pausedMs += ms
     }
-    const client = new StoreClient(new FakePeers([busy]), { platform: { sleep } })
+    const client = createStore(new FakePeers([busy]), { platform: { sleep } })
     const error = await caught(client.has([new Uint8Array(32)]))
     expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 429 })
     expect(pausedMs).to.be.within(20_000, 30_000)

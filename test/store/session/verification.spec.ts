@@ -5,7 +5,7 @@ import { encodeWakuMessage, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
 import { RecentHashes } from '../../../src/store/session/verification.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failureOf, hashesOf, messageAt } from '../../helpers/collect.ts'
-import { FakePeers } from '../../helpers/fake-peers.ts'
+import { createStore, FakePeers } from '../../helpers/fake-peers.ts'
 import {
   archivePeer,
   beta4Peer,
@@ -42,7 +42,7 @@ const sleep = async (): Promise<void> => undefined
 /** The cause of the error that ends a walk. */
 async function causeOf(peers: FakePeers, options = {}): Promise<unknown> {
   const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
-    collect(new StoreClient(peers, { platform: { sleep } }).queryPages(CRITERIA, options))
+    collect(createStore(peers, { platform: { sleep } }).queryPages(CRITERIA, options))
   )
   return error.cause
 }

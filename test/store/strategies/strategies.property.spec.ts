@@ -5,7 +5,6 @@ import {
   type MessagePage,
   parallel,
   type SourcesPage,
-  StoreClient,
   type StoredMessage,
   sources,
   type WalkStrategy
@@ -13,7 +12,7 @@ import {
 import { walk as plainWalk } from '../../../src/store/walk/walk.ts'
 import { Archive, inHashOrder, STORE_PROTOCOLS, type Stored } from '../../helpers/archive.ts'
 import { hashesOf, messageAt } from '../../helpers/collect.ts'
-import { FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
+import { createStore, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import {
   BASE,
@@ -96,7 +95,7 @@ function setUp(given: Scenario, { isFull = false, hasFaults = false }) {
   )
   return {
     peers,
-    client: new StoreClient(peers, { platform: { sleep: async () => undefined } }),
+    client: createStore(peers, { platform: { sleep: async () => undefined } }),
     criteria,
     held,
     union: inOrder([...all.values()].filter((row) => isMatch(row, criteria)))

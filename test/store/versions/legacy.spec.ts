@@ -10,7 +10,7 @@ import {
 } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failureOf, messageAt } from '../../helpers/collect.ts'
-import { FakePeers } from '../../helpers/fake-peers.ts'
+import { createStore, FakePeers } from '../../helpers/fake-peers.ts'
 import {
   archivePeer,
   beta2Peer,
@@ -33,7 +33,7 @@ const index2 = (value: number) =>
   encodeHistoryIndexBeta2({ digest: new Uint8Array(32).fill(value), receivedTime: 1 })
 
 const beta4 = (...peer: Parameters<typeof beta4Peer>) =>
-  new StoreClient(new FakePeers([beta4Peer(...peer)]), {
+  createStore(new FakePeers([beta4Peer(...peer)]), {
     protocols: [STORE_BETA4],
     platform: { sleep: async () => undefined } // skips the pause after a 429
   })

@@ -14,7 +14,7 @@ import {
 import { fromBase64, toBase64 } from '../../../src/base/lib/base64url.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, messageAt } from '../../helpers/collect.ts'
-import { type FakePeer, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
+import { createStore, type FakePeer, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import { archivePeer } from '../../helpers/store-peers.ts'
 import { BASE, FAULTS, faultyPeer, TOPICS } from '../random-walks.ts'
@@ -44,7 +44,7 @@ class World {
   async readOn(options: WalkOptions = {}, onPage = (): boolean => true): Promise<number> {
     const now = (): number => Number((this.now + this.clockError) / 1_000_000n)
     const peers = new FakePeers(this.peers)
-    const store = new StoreClient(peers, { platform: { now, sleep: async () => undefined } })
+    const store = createStore(peers, { platform: { now, sleep: async () => undefined } })
     try {
       for await (const page of store.queryPages(this.criteria, {
         ...options,
@@ -233,7 +233,7 @@ describe('the position of a page', () => {
     const world = new World()
     for (let age = 6n; age > 0n; age--) world.arrive(age * SECOND)
     const platform = { now: () => Number(BASE / 1_000_000n) }
-    const store = new StoreClient(new FakePeers(world.peers), { platform })
+    const store = createStore(new FakePeers(world.peers), { platform })
     const read = () => store.queryPages(world.criteria, { pageLimit: 2 })
     const atOnce: string[] = []
     for await (const { position } of read()) atOnce.push(position)

@@ -18,7 +18,7 @@ import {
   type Stored
 } from '../../helpers/archive.ts'
 import { hashesOf, messageAt } from '../../helpers/collect.ts'
-import { FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
+import { createStore, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import {
   BASE,
@@ -126,7 +126,7 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
         const peers = archives.map((archive, index) =>
           faultyPeer(`peer-${index}`, archive, [version.protocol], () => faults.shift())
         )
-        const client = new StoreClient(new FakePeers(peers), {
+        const client = createStore(new FakePeers(peers), {
           protocols: [version],
           platform: { sleep: async () => undefined }
         })
@@ -147,7 +147,7 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
       )
     )
     const messages = await walk(
-      new StoreClient(new FakePeers(peers), { platform: { sleep: async () => undefined } }),
+      createStore(new FakePeers(peers), { platform: { sleep: async () => undefined } }),
       given
     )
     const expected = expectedOf(stored, given)
@@ -171,7 +171,7 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
       const stored = fill([archive], given)
       const faults = given.faults.filter((fault) => fault === undefined || fault === 'broken')
       const peer = faultyPeer('peer', archive, STORE_PROTOCOLS.slice(2), () => faults.shift())
-      const client = new StoreClient(new FakePeers([peer]), {
+      const client = createStore(new FakePeers([peer]), {
         protocols: [STORE_BETA2],
         platform: { sleep: async () => undefined }
       })
