@@ -1,5 +1,5 @@
 import { SET_NETWORK, USE_NEW_KEY } from '../base/lib/shared-texts.ts'
-import { hasErrorCode } from '../errors.ts'
+import { hasErrorCode, isWakuLightError } from '../errors.ts'
 
 /** Exit codes, apart from those of signals. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, unknown: 3 } as const
@@ -46,7 +46,7 @@ export function isRefusal(error: unknown): boolean {
 export function namesNode(error: Error): boolean {
   return hasErrorCode(error, 'ERR_NO_USABLE_PEER')
     ? error.failures.some((failure) => namesNode(failure.error))
-    : 'namesNode' in error
+    : isWakuLightError(error) && error.namesNode === true
 }
 
 /** Describes an error for the user. The text may hold a node's words, so it still has to be escaped. */

@@ -11,17 +11,6 @@ import { isOffline } from '../lib/listeners.ts'
 import { mentionOffline, OFFLINE } from '../lib/offline.ts'
 import { judge } from '../lib/verdict.ts'
 
-/** A node that a browser could not reach, for no stated reason. */
-export interface Unreached {
-  /** As the app gave it. */
-  readonly address: string
-  /** The permission that the address needs, if the browser reports it as denied. */
-  readonly denied: string | undefined
-}
-
-/** By the error of the dial. The errors themselves stay as they are, since apps find them in `failures`. */
-export const UNREACHED = /* @__PURE__ */ new WeakMap<object, Unreached>()
-
 /** Creates the error for a call that has run out of nodes. */
 export function createOutageError(failures: readonly PeerFailure[]): NoUsablePeerError {
   const hasAnswered = (id: string): boolean =>
@@ -30,7 +19,7 @@ export function createOutageError(failures: readonly PeerFailure[]): NoUsablePee
         peerId === id && !isLinkError(error) && !hasErrorCode(error, 'ERR_ADDRESS')
     )
   const unreached = failures.filter(
-    ({ peerId, error }) => UNREACHED.has(error) && !hasAnswered(peerId)
+    ({ peerId, error }) => isLinkError(error) && error.unreached && !hasAnswered(peerId)
   )
   if (isOffline() && failures.length > 0 && failures.every(({ error }) => isLinkError(error))) {
     return new NoUsablePeerError(failures, describe(unreached))
@@ -54,18 +43,15 @@ export function createOutageError(failures: readonly PeerFailure[]): NoUsablePee
  * @param failures - those of all attempts
  */
 export function explainFailure<T>(error: T, failures: readonly PeerFailure[]): T | Error {
-  if (!isLinkError(error) || !(UNREACHED.has(error) || isOffline())) {
+  if (!isLinkError(error) || !(error.unreached || isOffline())) {
     return error
   }
   const { message } = createOutageError(failures)
   const explained = hasErrorCode(error, 'ERR_TIMEOUT')
     ? new TimeoutError(error.operation, error.timeoutMs, message)
     : new ConnectionError(message, { cause: error })
-  const unreached = UNREACHED.get(error)
-  if (unreached !== undefined) {
-    UNREACHED.set(explained, unreached) // A merge may sum it up with the errors of other nodes.
-  }
-  return explained
+  // A merge may sum it up with the errors of other nodes.
+  return Object.defineProperty(explained, 'unreached', { value: error.unreached })
 }
 
 function isLinkError(error: unknown): error is ConnectionError | TimeoutError {
@@ -73,14 +59,14 @@ function isLinkError(error: unknown): error is ConnectionError | TimeoutError {
 }
 
 function describe(failures: readonly PeerFailure[]): string {
-  const nodes = failures.flatMap(({ error }) => UNREACHED.get(error) ?? [])
+  const nodes = failures.flatMap(({ error }) => (isLinkError(error) && error.unreached) || [])
   const addresses = [...new Set(nodes.map(({ address }) => address))]
   const start = `cannot connect to ${addresses.join(' or ') || 'a service node'}`
   if (isOffline()) {
     return `${start}, because ${OFFLINE}`
   }
   // A page in the local network needs no permission, whatever its state, so the other causes remain possible.
-  const denied = nodes.find((node) => node.denied)?.denied
+  const denied = nodes.find((node) => node.deniedPermission)?.deniedPermission
   const denial = denied ? `this page lacks the browser's "${denied}" permission, ` : ''
   return `${start}, probably because ${denial}the service node is down, the address is wrong or the certificate is not trusted; run "waku-light check" with the address to find the cause`
 }

@@ -1,19 +1,17 @@
-import { ConnectionError, hasErrorCode } from '../../../errors.ts'
+import { ConnectionError, hasErrorCode, isWakuLightError } from '../../../errors.ts'
 import { formatAddress, toAddressSpace, toUrl } from '../model/addresses.ts'
 import { type Peer, withoutPeerId } from '../model/peer.ts'
-import { UNREACHED } from '../outage.ts'
 
 /** A WebSocket did not open, and the platform gave no reason. */
 export class UnopenedError extends ConnectionError {}
 
-/** Marks an error whose message has the node's address, so that the errors around it don't name the node again. */
-export function markAsNaming<T extends Error>(error: T): T {
+/** Sets {@link ConnectionError.namesNode}. */
+export function markAsNaming(error: ConnectionError): ConnectionError {
   return Object.defineProperty(error, 'namesNode', { value: true })
 }
 
-/** True for an error of {@link markAsNaming}. `errors.ts` and the command can't import this file, so they read the mark themselves. */
 export function namesNode(error: unknown): boolean {
-  return 'namesNode' in Object(error)
+  return isWakuLightError(error) && error.namesNode === true
 }
 
 /** In a browser, records what is known about a dial that failed for no stated reason. Never rejects. */
@@ -23,7 +21,8 @@ export async function noteUnreached(peer: Peer, error: unknown): Promise<void> {
   if (url) {
     // `hidePaths` takes a space for the end of a path.
     const address = withoutPeerId(formatAddress(peer.givenAddress ?? url.href)).replace(/ /g, '%20')
-    UNREACHED.set(error as Error, { address, denied: await findDeniedPermission(url) })
+    const value = { address, deniedPermission: await findDeniedPermission(url) }
+    Object.defineProperty(error, 'unreached', { value, configurable: true })
   }
 }
 
