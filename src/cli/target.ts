@@ -1,5 +1,4 @@
 import type { PrivateKey } from '@libp2p/interface'
-import { TRY_URL } from '../base/lib/shared-texts.ts'
 import {
   formatPubsubTopic,
   type NetworkConfig,
@@ -7,6 +6,7 @@ import {
   parsePubsubTopic,
   toPubsubTopic
 } from '../base/message/topics.ts'
+import type { AddressError } from '../errors.ts'
 import {
   LOGOS_DEV,
   LOGOS_TEST,
@@ -139,9 +139,9 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   await parser.close()
   const unusable = peers.find(({ multiaddrs }) => multiaddrs.length === 0)
   if (unusable !== undefined) {
-    const [problem] = unusable.error?.message.split(TRY_URL) ?? []
+    const { address, reason } = unusable.error as AddressError
     throw new UsageError(
-      `cannot use ${source} ${problem}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a WebSocket`
+      `cannot use ${source} ${address}: ${reason}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a WebSocket`
     )
   }
   return peers.flatMap(({ multiaddrs }) => multiaddrs)

@@ -6,8 +6,5 @@ export const SET_NETWORK = 'set network: { clusterId, shards }'
 /** Why a WebSocket doesn't open on a port that the Fetch standard lists as bad. */
 export const BLOCKED_PORT = 'browsers and Node.js block this port'
 
-/** Separates what is wrong with a malformed address from the URL to use instead. */
-export const TRY_URL = '; try '
-
 /** What to do if a node holds a dead connection with our peer id. `waku-light-sdk` looks for the option's name in it. */
 export const USE_NEW_KEY = 'omit privateKey or, if you use your own libp2p, give it a new key'
