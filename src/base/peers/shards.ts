@@ -1,11 +1,9 @@
 // Decides which nodes serve a shard, and which of them to ask first. Nodes state their shards when they are connected.
 
-import { UnsupportedError } from '../../errors.ts'
+import { isWakuLightError, UnsupportedError } from '../../errors.ts'
 import { SET_NETWORK } from '../lib/shared-texts.ts'
 import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer } from './service-peers.ts'
-
-const UNSERVED = 'the node does not serve'
 
 /** A request. Without a pubsub topic, any node serves it. */
 export interface Routed {
@@ -93,12 +91,11 @@ export function createUnservedError(
   { clusterId }: NetworkConfig
 ): UnsupportedError {
   const topics = [...new Set(requests.map(({ pubsubTopic }) => pubsubTopic))]
-  return new UnsupportedError(
-    `${UNSERVED} ${topics.join(', ')} (it reports only ${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')} of cluster ${clusterId}); connect to a node that does, or ${SET_NETWORK}`
-  )
+  const message = `the node does not serve ${topics.join(', ')} (it reports only ${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')} of cluster ${clusterId}); connect to a node that does, or ${SET_NETWORK}`
+  return Object.assign(new UnsupportedError(message), { subcode: 'unserved-shard' })
 }
 
 /** True for an error of {@link createUnservedError}. */
 export function isUnservedError(error: unknown): error is UnsupportedError {
-  return error instanceof Error && error.message.startsWith(UNSERVED)
+  return isWakuLightError(error) && error.subcode === 'unserved-shard'
 }
