@@ -223,6 +223,17 @@ describe('an outage in a browser, in a simulation', () => {
     }
   })
 
+  it('keeps the address of an unreached node out of the JSON of its errors', async () => {
+    const { connect, fail, errorOf } = create(1)
+    fail('down')
+    const [address] = setting.addresses[0]!.split('/p2p/')
+    const error = await errorOf(await CALLS.push!(setting, await connect()))
+    for (const each of [error, error.cause as WakuLightError]) {
+      expect(each.unreached).to.include({ address })
+      expect(JSON.stringify(each)).to.not.include(address)
+    }
+  })
+
   it('adds no cause to a timeout, since apps read the code of that first', async () => {
     const { connect, fail, errorOf } = create(1)
     fail('silent')

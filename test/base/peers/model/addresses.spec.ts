@@ -90,6 +90,15 @@ describe('parseServiceAddress [RE-11]', () => {
     }
   })
 
+  it('keeps the reason apart from the suggestion, and out of JSON', () => {
+    const error = refusal('localhost:8100')
+    expect(error).to.include({
+      message: "localhost:8100: not a WebSocket URL; try 'ws://localhost:8100'",
+      reason: 'not a WebSocket URL'
+    })
+    expect(JSON.stringify(error)).to.not.include(error.reason)
+  })
+
   it('rejects anything that is not a multiaddr', () => {
     expect(refusal('').message).to.include('non-empty string')
     expect(refusal(undefined).message).to.include('non-empty string')
