@@ -1,10 +1,10 @@
 import { monotonicNow } from '../../base/lib/async/clock.ts'
-import { OVERTAKEN } from '../../base/lib/async/hedge.ts'
+import { createOvertakenError } from '../../base/lib/async/hedge.ts'
 import { isSame } from '../../base/lib/bytes.ts'
 import { causeOf } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
-import { ConnectionError, hasErrorCode } from '../../errors.ts'
+import { hasErrorCode } from '../../errors.ts'
 import type { MessagePage, RejectedEntry } from '../model/page.ts'
 import { toListingVersions } from '../session/look-up.ts'
 import { RecentHashes } from '../session/verification.ts'
@@ -168,7 +168,7 @@ export class Source {
   /** Aborts its request. The log then names a node that was late, unless it was hardly given a chance. */
   stop(): void {
     if (this.isLate && !this.#init.policy?.isHasty) {
-      this.running.deadline.abort(new ConnectionError(OVERTAKEN))
+      this.running.deadline.abort(createOvertakenError())
     }
     this.running.close().catch(() => {})
   }

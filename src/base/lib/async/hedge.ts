@@ -20,8 +20,11 @@ export const PATIENCE_MS = 2_500
 /** How many nodes one {@link hedge} asks at most. */
 export const MAX_HEDGED_NODES = 4
 
-/** Why the request to a node was aborted when another node had answered. */
-export const OVERTAKEN = 'the request was cancelled because another node was faster'
+/** Creates the reason for aborting the request to a node when another node has answered. */
+export function createOvertakenError(): ConnectionError {
+  const message = 'the request was cancelled because another node was faster'
+  return Object.assign(new ConnectionError(message), { subcode: 'overtaken' })
+}
 
 /** Options of {@link hedge}. */
 export interface HedgeOptions<T> {
@@ -62,7 +65,7 @@ export async function hedge<T>(
   const endOthers = (winner: number): void => {
     for (const [index, attempt] of attempts.entries()) {
       if (index !== winner) {
-        attempt.abort(index < winner ? new ConnectionError(OVERTAKEN) : undefined)
+        attempt.abort(index < winner ? createOvertakenError() : undefined)
       }
     }
   }

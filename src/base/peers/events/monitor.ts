@@ -1,7 +1,7 @@
 import type { Connection, Libp2p, StreamCloseEvent } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../../../errors.ts'
 import { monotonicNow, wallNow } from '../../lib/async/clock.ts'
-import { OVERTAKEN } from '../../lib/async/hedge.ts'
+import { createOvertakenError } from '../../lib/async/hedge.ts'
 import { reportAsync } from '../../lib/listeners.ts'
 import type { BaseNodeEvent, NodeEvent, NodeResult, ServiceHealth } from '../model/node-event.ts'
 import { type Peer, serviceOf } from '../model/peer.ts'
@@ -43,7 +43,7 @@ export class Monitor {
       return connection
     } catch (error) {
       const isOvertaken = signal.aborted && this.#goodDialAtMs >= sinceMs + MIN_LEAD_MS
-      result = fromError(isOvertaken ? new ConnectionError(OVERTAKEN) : error, signal.aborted)
+      result = fromError(isOvertaken ? createOvertakenError() : error, signal.aborted)
       throw error
     } finally {
       this.#emit(peer, () => ({ type: 'dial', ...describe(peer, sinceMs), ...result }))

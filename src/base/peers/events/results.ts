@@ -1,7 +1,6 @@
 // Turns errors and answers into results that may be logged.
 
 import { hasErrorCode, isWakuLightError } from '../../../errors.ts'
-import { OVERTAKEN } from '../../lib/async/hedge.ts'
 import { mentionOffline } from '../../lib/offline.ts'
 import { isNodeError } from '../../lib/verdict.ts'
 import type { NodeResult } from '../model/node-event.ts'
@@ -67,8 +66,8 @@ export function fromFailure(error: unknown): NodeResult {
  * @param isAborted - true if the error is why the caller gave up, which may be the failure of another node
  */
 export function fromError(error: unknown, isAborted: boolean): NodeResult {
-  if (isWakuLightError(error) && error.message === OVERTAKEN) {
-    return { outcome: 'overtaken', reason: OVERTAKEN }
+  if (isWakuLightError(error) && error.subcode === 'overtaken') {
+    return { outcome: 'overtaken', reason: error.message }
   }
   const isFailure = isAborted ? hasErrorCode(error, 'ERR_TIMEOUT') : isNodeError(error)
   return isFailure ? fromFailure(error) : { outcome: 'cancelled' }
