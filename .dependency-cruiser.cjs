@@ -16,10 +16,11 @@ const LAYERS = {
     ['options.ts'],
     ['errors.ts']
   ],
-  'src/light-push': [['light-push-client.ts', 'pusher.ts'], ['sending/'], ['queues/']],
+  'src/light-push': [['light-push-client.ts'], ['pusher.ts'], ['sending/'], ['queues/']],
   'src/store': [
-    ['store-reader.ts', 'feed/'],
+    ['feed/'],
     ['store-client.ts'],
+    ['store-reader.ts'],
     ['paging/', 'follow/', 'strategies/', 'versions/'],
     ['merge/'],
     ['walk/'],

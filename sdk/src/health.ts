@@ -1,4 +1,5 @@
 import { HealthStatus, type IWaku, WakuEvent } from '@waku/interfaces'
+import { poolOf } from 'waku-light/internal'
 import type { Session } from './session.ts'
 
 /** Apps add their listener after `waitForPeers()`, and count on getting the first event all the same. */
@@ -43,7 +44,7 @@ export function reportHealth(waku: IWaku, { node, signal }: Session): () => Heal
     waku.libp2p.addEventListener(type, check, { signal })
   }
   // The light node may learn a node's services after these events.
-  node.servicePeers.onChange?.(() => {
+  poolOf(node).onChange(() => {
     if (timer === undefined && !signal.aborted && reported !== getHealth()) {
       check()
     }

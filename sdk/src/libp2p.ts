@@ -4,6 +4,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { type IWaku, Tags } from '@waku/interfaces'
 import type { KnownPeer } from 'waku-light'
 import { ConnectionError, hasErrorCode } from 'waku-light/errors'
+import { poolOf } from 'waku-light/internal'
 import type { LightNode } from 'waku-light/node'
 import { FILTER_PUSH_PROTOCOL, METADATA_PROTOCOL } from 'waku-light/wire'
 import { reword } from './reword.ts'
@@ -170,7 +171,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
       }
     }
     this.#node = node
-    node.servicePeers.onChange?.(() => {
+    poolOf(node).onChange(() => {
       report().catch(() => {}) // A source has listed something that is not a peer id.
     })
     node.onConnectionChange(({ peerId, connected }) =>

@@ -8,7 +8,7 @@ import {
   type LightPushSDKResult
 } from '@waku/interfaces'
 import { hasErrorCode } from 'waku-light/errors'
-import { messageSizeBytes, NANOSECONDS_PER_MS } from 'waku-light/internal'
+import { messageSizeBytes, NANOSECONDS_PER_MS, poolOf } from 'waku-light/internal'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
 import { type WakuMessage } from 'waku-light/message'
 import { decodeWakuMessage, LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
@@ -272,7 +272,9 @@ function toResult(session: Session, result: PushResult, isFound = false): LightP
 }
 
 function servesShard({ node }: Session, id: string, pubsubTopic = ''): boolean {
-  const shards = node.servicePeers.candidates().find(({ peerId }) => peerId === id)?.shards
+  const shards = poolOf(node)
+    .candidates()
+    .find(({ peerId }) => peerId === id)?.shards
   return !shards?.length || shards.some((shard) => pubsubTopic.endsWith(`/${shard}`))
 }
 

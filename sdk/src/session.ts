@@ -1,10 +1,17 @@
-import type { Service, ServicePeers } from 'waku-light'
+import type { Service } from 'waku-light'
 import { ClosedError } from 'waku-light/errors'
-import { FilterClient } from 'waku-light/filter'
-import { createMergingReader, createPusher, listFirst } from 'waku-light/internal'
+import {
+  createMergingReader,
+  createPusher,
+  createSubscriber,
+  listFirst,
+  openReceiver,
+  type PeerPool,
+  poolOf
+} from 'waku-light/internal'
 import { LIGHT_PUSH_2 } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
-import { createReceiver, type Receiver } from 'waku-light/resume'
+import type { Receiver } from 'waku-light/resume'
 import type { Settings } from './options.ts'
 
 /** Pause before a node is dialed again only to have enough connections, in milliseconds. */
@@ -28,16 +35,16 @@ export class Session {
   readonly #closing = new AbortController()
 
   constructor(node: LightNode, settings: Settings) {
-    const filter = new FilterClient(node)
+    const filter = createSubscriber(node.servicePeers)
     const redundancy = settings.filterCount
     const minBackoffMs = settings.lightPush.retryIntervalMs || undefined
-    const servicePeers = prefer(node.servicePeers, settings.storePeers)
+    const servicePeers = prefer(poolOf(node), settings.storePeers)
     this.node = node
     this.#settings = settings
-    this.lightPush = createPusher(node, { minBackoffMs })
-    this.legacyPush = createPusher(node, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
-    this.store = createMergingReader({ servicePeers })
-    this.receiver = createReceiver({
+    this.lightPush = createPusher(node.servicePeers, { minBackoffMs })
+    this.legacyPush = createPusher(node.servicePeers, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
+    this.store = createMergingReader(servicePeers)
+    this.receiver = openReceiver({
       node: {
         servicePeers,
         onConnectionChange: (listener) => node.onConnectionChange(listener),
@@ -92,15 +99,12 @@ export class Session {
       await new Promise<void>((resolve) => {
         const end = (): void => {
           clearTimeout(timer)
-          removeListeners.forEach((remove) => remove?.())
+          removeListeners.forEach((remove) => remove())
           resolve()
         }
         const check = (): unknown => (signal.aborted || isMet()) && end()
         const timer = setTimeout(end, Math.min(Math.max(0, timeoutMs), MAX_TIMER_MS))
-        const removeListeners = [
-          this.node.servicePeers.onChange?.(check),
-          this.node.onStateChange(check)
-        ]
+        const removeListeners = [poolOf(this.node).onChange(check), this.node.onStateChange(check)]
       })
     }
     signal.throwIfAborted()
@@ -139,9 +143,9 @@ export class Session {
     const { node } = this
     const dialedAtMs = new Map<string, number>()
     const findNext = (): { readonly peerId: string } | undefined => {
-      const { connectedPeers, servicePeers } = node
+      const { connectedPeers } = node
       return connectedPeers.length > 0 && connectedPeers.length < this.#settings.peerCount
-        ? servicePeers
+        ? poolOf(node)
             .candidates()
             .find(
               (peer) =>
@@ -162,18 +166,23 @@ export class Session {
 }
 
 /** Puts the nodes with these addresses first. */
-function prefer(peers: ServicePeers, addresses: readonly string[]): ServicePeers {
+function prefer(peers: PeerPool, addresses: readonly string[]): PeerPool {
   const ids = addresses.map((address) => address.split('/p2p/')[1] ?? address)
-  listFirst(ids.flatMap((id) => peers.candidates().find((peer) => peer.hasId?.(id)) ?? []))
+  listFirst(ids.flatMap((id) => peers.candidates().find((peer) => peer.hasId(id)) ?? []))
   return {
     maxMessageBytes: peers.maxMessageBytes,
     network: peers.network.bind(peers),
     request: peers.request.bind(peers),
-    waitForConnection: peers.waitForConnection?.bind(peers),
-    reportResult: peers.reportResult?.bind(peers),
+    waitForConnection: peers.waitForConnection.bind(peers),
+    reportResult: peers.reportResult.bind(peers),
+    dial: peers.dial.bind(peers),
+    onChange: peers.onChange.bind(peers),
+    get isConnected() {
+      return peers.isConnected
+    },
     candidates(protocols) {
       const all = peers.candidates(protocols)
-      return [...new Set([...all.filter((peer) => ids.some((id) => peer.hasId?.(id))), ...all])]
+      return [...new Set([...all.filter((peer) => ids.some((id) => peer.hasId(id))), ...all])]
     }
   }
 }

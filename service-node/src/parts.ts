@@ -1,5 +1,5 @@
-import { STORE_DEFAULTS } from 'waku-light/internal'
-import { STORE_QUERY_3, StoreClient } from 'waku-light/store'
+import { createStoreReader, STORE_DEFAULTS, type StoreReader } from 'waku-light/internal'
+import { STORE_QUERY_3 } from 'waku-light/store'
 import { Access } from './access/access.ts'
 import type { FaultLog } from './admin/fault-log.ts'
 import { Metrics } from './admin/metrics.ts'
@@ -52,7 +52,7 @@ export interface Parts extends Base {
   readonly relay: Relay
   readonly resume: NodeResume
   readonly storageWatch: StorageWatch
-  readonly store: StoreClient
+  readonly store: StoreReader
   readonly subscriptions: FilterSubscriptions
   readonly watch: PeerWatch
 }
@@ -123,13 +123,10 @@ export function createParts(base: Base): Parts {
     check: (connection) => guard.check(connection),
     sharesDatabase: (peerId) => fleet.has(peerId)
   })
-  const store = new StoreClient(
-    { servicePeers: storePeers },
-    {
-      protocols: [STORE_QUERY_3],
-      requestTimeoutMs: Math.min(options.requestTimeoutMs, STORE_DEFAULTS.requestTimeoutMs)
-    }
-  )
+  const store = createStoreReader(storePeers, {
+    protocols: [STORE_QUERY_3],
+    requestTimeoutMs: Math.min(options.requestTimeoutMs, STORE_DEFAULTS.requestTimeoutMs)
+  })
   const resume = new NodeResume({
     options,
     faults,

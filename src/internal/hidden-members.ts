@@ -1,6 +1,6 @@
 // The declarations leave out internal members. These are the ones that our other packages use.
 
-import type { ServicePeer } from '../base/peers/service-peers.ts'
+import type { ClientComponents, PeerPool, ServicePeer } from '../base/peers/service-peers.ts'
 import { hasErrorCode } from '../errors.ts'
 import type { SyncOptions, SyncPlatform } from '../extras/sync/options.ts'
 import type { LightNodeOptions } from '../node/light-node.ts'
@@ -18,6 +18,10 @@ export type NodeSyncOptions = SyncOptions & { readonly platform: Partial<SyncPla
 /** Returns what was wrong with bytes that could not be decoded, if the decoder has classified it. */
 export function findDefect(error: unknown): { kind: string; field?: string } | undefined {
   return hasErrorCode(error, 'ERR_INVALID_MESSAGE') ? error.defect : undefined
+}
+
+export function poolOf({ servicePeers }: ClientComponents): PeerPool {
+  return servicePeers
 }
 
 /** Moves nodes to the top of the app's list, so that reads merge these. */

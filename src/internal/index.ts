@@ -12,15 +12,27 @@ export {
   parsePubsubTopic,
   type Shard
 } from '../base/message/topics.ts'
+export { Pace } from '../base/peers/limits/pace.ts'
 export { parseAddress } from '../base/peers/model/addresses.ts'
+export type {
+  PeerPool,
+  PeerRequest,
+  PeerResponse,
+  ServicePeer
+} from '../base/peers/service-peers.ts'
 export { parseTime } from '../cli/times.ts'
+export { createSubscriber } from '../extras/filter/subscribe.ts'
+export { openReceiver } from '../extras/resume/receiver.ts'
+export { openResume } from '../extras/resume/resume.ts'
+export { openSync } from '../extras/sync/sync.ts'
 export { createPusher } from '../light-push/pusher.ts'
 export { STORE_DEFAULTS } from '../store/defaults.ts'
-export { createMergingReader } from '../store/store-reader.ts'
+export { createMergingReader, createStoreReader, type StoreReader } from '../store/store-reader.ts'
 export {
   findDefect,
   listFirst,
   type NodeSyncOptions,
+  poolOf,
   type SdkNodeOptions,
   type ShardLookupOptions
 } from './hidden-members.ts'

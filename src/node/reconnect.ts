@@ -1,8 +1,9 @@
 import { type PauseSettings, Pauses } from '../base/lib/async/backoff.ts'
 import { monotonicNow, wallNow } from '../base/lib/async/clock.ts'
 import { until, withSignals } from '../base/lib/async/deadline.ts'
+import type { Libp2pServicePeers } from '../base/peers/libp2p-service-peers.ts'
 import type { Service } from '../base/peers/model/peer.ts'
-import type { ManagedServicePeers, ServicePeer } from '../base/peers/service-peers.ts'
+import type { ConnectedPeer } from '../base/peers/service-peers.ts'
 import { hasErrorCode, NoUsablePeerError, type PeerFailure } from '../errors.ts'
 
 /** A connection that lasted this long was stable, in milliseconds. Shorter ones count as failures. */
@@ -11,7 +12,7 @@ const STABLE_MS = 3_000
 /** Options of {@link Reconnector}. */
 export interface ReconnectorOptions extends Partial<PauseSettings> {
   readonly peers: Pick<
-    ManagedServicePeers,
+    Libp2pServicePeers,
     'connect' | 'find' | 'isSettled' | 'services' | 'refusals' | 'onChange'
   >
   /** Called when {@link Reconnector.lastError} or {@link Reconnector.nextRetryAtMs} changes. */
@@ -19,7 +20,7 @@ export interface ReconnectorOptions extends Partial<PauseSettings> {
 }
 
 /** A call that waits for a node that offers a service. */
-interface Request extends PromiseWithResolvers<ServicePeer> {
+interface Request extends PromiseWithResolvers<ConnectedPeer> {
   readonly service: Service
   readonly onFailure: (failure: PeerFailure) => void
 }
@@ -56,12 +57,12 @@ export class Reconnector {
     service: Service,
     signal: AbortSignal,
     onFailure: (failure: PeerFailure) => void
-  ): Promise<ServicePeer> {
+  ): Promise<ConnectedPeer> {
     const { refusals } = this.#options.peers
     if (refusals !== undefined) {
       throw new NoUsablePeerError(refusals)
     }
-    const request = { service, onFailure, ...Promise.withResolvers<ServicePeer>() }
+    const request = { service, onFailure, ...Promise.withResolvers<ConnectedPeer>() }
     this.#requests.add(request)
     if (!this.#isConnecting) {
       this.retryNow()

@@ -2,14 +2,13 @@ import { after } from '../base/lib/async/clock.ts'
 import { withDeadline, withSignals } from '../base/lib/async/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../base/lib/listeners.ts'
 import type { NetworkConfig } from '../base/message/topics.ts'
+import type { Libp2pServicePeers } from '../base/peers/libp2p-service-peers.ts'
 import { assertService, type Service } from '../base/peers/model/peer.ts'
 import { createOutageError } from '../base/peers/outage.ts'
-import type { FilterHost, PushHost } from '../base/peers/push-host.ts'
 import type {
+  ConnectedPeer,
   KnownPeer,
-  ManagedServicePeers,
   RequestQueue,
-  ServicePeer,
   StreamHost
 } from '../base/peers/service-peers.ts'
 import { ClosedError, hasErrorCode, NoUsablePeerError, type PeerFailure } from '../errors.ts'
@@ -28,8 +27,7 @@ import type { ClosingWebSockets } from './websockets.ts'
 /** The parts of a light node. */
 interface StartedNodeParts {
   readonly host: Host
-  readonly servicePeers: ManagedServicePeers
-  readonly pushHost: PushHost
+  readonly servicePeers: Libp2pServicePeers
   readonly sockets: ClosingWebSockets
 }
 
@@ -40,12 +38,10 @@ type StartedNodeTimings = Readonly<
 
 /** A light node over a host that has started. */
 export class StartedNode implements LightNode {
-  readonly servicePeers: ManagedServicePeers
+  readonly servicePeers: Libp2pServicePeers
   readonly peerId: string
   readonly streamHost: StreamHost
-  readonly filterHost: FilterHost
   readonly #host: Host
-  readonly #pushHost: PushHost
   readonly #sockets: ClosingWebSockets
   readonly #connectionListeners = new Listeners<ConnectionChange>()
   readonly #stateListeners = new Listeners<NodeState>()
@@ -59,22 +55,17 @@ export class StartedNode implements LightNode {
   #reportedState: NodeState
   #isReporting = false
 
-  constructor(
-    { host, servicePeers, pushHost, sockets }: StartedNodeParts,
-    timings: StartedNodeTimings
-  ) {
+  constructor({ host, servicePeers, sockets }: StartedNodeParts, timings: StartedNodeTimings) {
     this.#host = host
     this.#sockets = sockets
     this.streamHost = host
     this.servicePeers = servicePeers
-    this.#pushHost = pushHost
-    this.filterHost = pushHost.filterHost
     this.peerId = host.peerId.toString()
     this.#keepAlive = new KeepAlive({
       intervalMs: timings.pingIntervalMs,
       timeoutMs: timings.pingTimeoutMs,
       openSocket: sockets.prepare,
-      mayGetPushes: () => this.filterHost.receiver !== undefined
+      mayGetPushes: () => servicePeers.pushHost.receiver !== undefined
     })
     this.#reconnector = new Reconnector({
       peers: servicePeers,
@@ -85,7 +76,7 @@ export class StartedNode implements LightNode {
     this.#reportedState = this.#currentState
     const { signal } = this.#closing
     host.addEventListener('connection:open', ({ detail }) => this.#keepAlive.watch(detail))
-    pushHost.onConnectionChange((change) => this.#connectionListeners.emit(change))
+    servicePeers.pushHost.onConnectionChange((change) => this.#connectionListeners.emit(change))
     servicePeers.onChange(this.#reportState)
     onOnline(() => this.reconnect(), signal)
     globalThis.addEventListener?.(
@@ -150,7 +141,7 @@ export class StartedNode implements LightNode {
   }
 
   get connectedPeers(): readonly string[] {
-    const { connectedPeers } = this.#pushHost
+    const { connectedPeers } = this.servicePeers.pushHost
     if (connectedPeers.join() !== this.#connectedPeers.join()) {
       this.#connectedPeers = connectedPeers
     }
@@ -163,7 +154,7 @@ export class StartedNode implements LightNode {
     )
   }
 
-  async ready(service: Service, options: CallOptions = {}): Promise<ServicePeer> {
+  async ready(service: Service, options: CallOptions = {}): Promise<ConnectedPeer> {
     assertService(service)
     const failures = new Map<string, PeerFailure>()
     const onFailure = (failure: PeerFailure): void => {
@@ -195,7 +186,7 @@ export class StartedNode implements LightNode {
     this.#reconnector.retryNow()
   }
 
-  async dial(address: string, options: CallOptions = {}): Promise<ServicePeer> {
+  async dial(address: string, options: CallOptions = {}): Promise<ConnectedPeer> {
     return await withDeadline('dial', options, NODE_DEFAULTS.readyTimeoutMs, ({ signal }) =>
       this.servicePeers.dial(address, signal)
     )

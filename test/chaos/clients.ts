@@ -6,6 +6,7 @@ import { STORE_BETA4, StoreClient } from 'waku-light/store'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import type { Random } from '../fuzz/random.ts'
 import { HOSTS, type HostName } from '../helpers/hosts.ts'
+import { readerOf, scriptStore } from '../helpers/scripted-clients.ts'
 import type { CallMonitor } from './call-monitor.ts'
 import { type Fleet, SHARDS } from './fleet.ts'
 import type { Results } from './results.ts'
@@ -65,14 +66,16 @@ export async function createClient(
   return {
     name,
     node,
-    lightPush: new LightPushClient({ ...node, store }, init),
+    lightPush: new LightPushClient(node, { ...init, store }),
     store,
     isLegacy,
     withStoreAt: (peerId) =>
-      new LightPushClient(
-        { ...node, store: { has: (hashes, options) => store.has(hashes, { ...options, peerId }) } },
-        init
-      )
+      new LightPushClient(node, {
+        ...init,
+        store: scriptStore({
+          has: (hashes, options) => readerOf(store).has(hashes, { ...options, peerId })
+        })
+      })
   }
 }
 

@@ -1,9 +1,10 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import type { ServicePeer, ServicePeers } from 'waku-light'
+import type { ServicePeers } from 'waku-light'
+import type { ServicePeer } from 'waku-light/internal'
 import { Deadline } from '../../src/base/lib/async/deadline.ts'
 import { exchange } from '../../src/base/peers/requests/request.ts'
-import { FakePeers } from '../helpers/fake-peers.ts'
+import { FakePeers, listedPeer } from '../helpers/fake-peers.ts'
 import { connectInMemory, type MemoryConnection } from '../node/helpers/memory-connection.ts'
 import { assertInvariant } from './assertions.ts'
 import type { Random } from './random.ts'
@@ -34,7 +35,7 @@ export class MemoryPeers extends FakePeers {
   readonly #connections = new Map<string, MemoryConnection>()
 
   constructor(random: Random, remote: RemoteBehaviour) {
-    super(remote.protocols.map((_, index) => ({ peerId: `peer-${index}` })))
+    super(remote.protocols.map((_, index) => listedPeer(`peer-${index}`)))
     this.#random = random
     this.#remote = remote
     for (const [index, protocol] of remote.protocols.entries()) {
@@ -42,7 +43,11 @@ export class MemoryPeers extends FakePeers {
     }
   }
 
-  async request({ peerId }: ServicePeer, request: Request, signal: AbortSignal): Promise<Reply> {
+  override async request(
+    { peerId }: ServicePeer,
+    request: Request,
+    signal: AbortSignal
+  ): Promise<Reply> {
     assertInvariant(this.requests.length < MAX_REQUESTS, 'a client never stops sending requests')
     const { connection } = this.#connections.get(peerId) as MemoryConnection
     const reply = await new Deadline([signal]).run((deadline) =>
@@ -62,7 +67,9 @@ export class MemoryPeers extends FakePeers {
     const random = this.#random
     const serve = async (stream: Stream): Promise<void> => {
       const bytes = (await lpStream(stream).read()).subarray()
-      this.requests.push({ protocol, bytes })
+      const { signal } = new AbortController()
+      const index = this.requests.length
+      this.requests.push({ index, peerId, protocol, bytes: new Uint8Array(bytes), signal })
       const body = new Uint8Array(answer(protocol, bytes))
       await SCRIPTS[script()]?.({ random, stream, body, onSilence, breakOff })
     }

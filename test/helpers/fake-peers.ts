@@ -1,10 +1,4 @@
-import type {
-  ClientComponents,
-  KnownPeer,
-  NetworkConfig,
-  ServicePeer,
-  ServicePeers
-} from 'waku-light'
+import type { ClientComponents, KnownPeer, NetworkConfig, ServicePeers } from 'waku-light'
 import {
   LimitExceededError,
   RemoteStatusError,
@@ -16,6 +10,8 @@ import { Listeners } from '../../src/base/lib/listeners.ts'
 import { Pace } from '../../src/base/peers/limits/pace.ts'
 import type { Clock } from '../../src/base/peers/limits/rate-limit.ts'
 import { serviceOf } from '../../src/base/peers/model/peer.ts'
+import type { ConnectionChange, PushHost } from '../../src/base/peers/push-host.ts'
+import type { ServicePeer } from '../../src/base/peers/service-peers.ts'
 
 type ExchangeRequest = Parameters<ServicePeers['request']>[1]
 type ExchangeReply = Awaited<ReturnType<ServicePeers['request']>>
@@ -48,6 +44,11 @@ export interface FakePeer {
 /** The default network. */
 export const NETWORK: NetworkConfig = { clusterId: 1, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
 
+/** A peer that is only listed, for tests that send the requests in another way. */
+export function listedPeer(peerId: string): FakePeer {
+  return { peerId, protocols: [], answer: () => new Uint8Array() }
+}
+
 /** A node as clients see it. It has a real request queue, and never counts as failing or silent. */
 export function createPeer(
   node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex'>,
@@ -60,9 +61,6 @@ export function createPeer(
     pace,
     get shards() {
       return node.shards
-    },
-    get retryAfterMs() {
-      return pace.retryAfterMs
     },
     lacksService: false,
     isFailing: false,
@@ -95,6 +93,14 @@ export class FakePeers implements ServicePeers, ClientComponents {
   clock: Partial<Clock> | undefined
   /** The listeners of `onChange`. */
   readonly changes = new Listeners<void>()
+  readonly connectionChanges = new Listeners<ConnectionChange>()
+  readonly pushHost = {
+    connectedPeers: [],
+    open: async () => true,
+    offerStream() {},
+    onConnectionChange: (listener) => this.connectionChanges.add(listener)
+  } satisfies Partial<PushHost> as unknown as PushHost
+  maxMessageBytes: number | undefined
   readonly #peers: readonly FakePeer[]
   /** By peer id and service. */
   readonly #services = new Map<string, ServicePeer>()
@@ -117,7 +123,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
     return this
   }
 
-  get [Symbol.toStringTag](): string {
+  get [Symbol.toStringTag](): 'ServicePeers' {
     return 'ServicePeers'
   }
 
@@ -133,6 +139,12 @@ export class FakePeers implements ServicePeers, ClientComponents {
 
   findNetworkError(): undefined {}
 
+  traceStream(): undefined {}
+
+  async openStream(): Promise<never> {
+    throw new UnsupportedError('scripted peers open no streams')
+  }
+
   async network(signal: AbortSignal): Promise<NetworkConfig> {
     this.networkCalls++
     return await this.#network(signal)
@@ -147,7 +159,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
         this.#services.set(key, service)
         return service
       })
-      .sort((a, b) => Number(a.retryAfterMs > 0) - Number(b.retryAfterMs > 0))
+      .sort((a, b) => Number(a.pace.retryAfterMs > 0) - Number(b.pace.retryAfterMs > 0))
   }
 
   reportResult({ peerId }: ServicePeer, protocols: readonly string[], error?: Error): void {

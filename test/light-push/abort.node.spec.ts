@@ -21,26 +21,23 @@ describe('LightPushClient.push, aborted at any time', () => {
     for (const { peerId } of services) {
       await askEcho(node, { peerId })
     }
+    const send = node.servicePeers.request.bind(node.servicePeers)
     for (let turns = 8; turns < 24; turns++) {
       let wasWritten = false
       // one of two nodes gets its request immediately, the other one at its normal pace
-      const servicePeers: ServicePeers = {
-        network: (signal) => node.servicePeers.network(signal),
-        candidates: (protocols) => node.servicePeers.candidates(protocols),
-        request: async (peer, request, signal) => {
-          if (!wasWritten) {
-            wasWritten = true
-            request.encode(PUSH)
-            request.onDelivery?.('sent')
-            return await new Promise((_, reject) => {
-              signal.addEventListener('abort', () => reject(signal.reason as Error))
-            })
-          }
-          return await node.servicePeers.request(peer, request, signal)
+      node.servicePeers.request = async (peer, request, signal) => {
+        if (!wasWritten) {
+          wasWritten = true
+          request.encode(PUSH)
+          request.onDelivery?.('sent')
+          return await new Promise((_, reject) => {
+            signal.addEventListener('abort', () => reject(signal.reason as Error))
+          })
         }
+        return await send(peer, request, signal)
       }
       const controller = new AbortController()
-      const pushed = new LightPushClient({ servicePeers }).push(
+      const pushed = new LightPushClient(node).push(
         { contentTopic: '/app/1/topic/proto', payload: BODY },
         { signal: controller.signal, redundancy: 2 }
       )

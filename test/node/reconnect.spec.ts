@@ -1,13 +1,16 @@
 import { expect } from 'chai'
 import type { Service } from '../../src/base/peers/model/peer.ts'
-import type { ServicePeer } from '../../src/base/peers/service-peers.ts'
+import type { ConnectedPeer } from '../../src/base/peers/service-peers.ts'
 import { ClusterMismatchError, ConnectionError, type PeerFailure } from '../../src/errors.ts'
 import { Reconnector, type ReconnectorOptions } from '../../src/node/reconnect.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
 
 type Connect = (signal: AbortSignal) => Promise<void>
-type Find = (signal: AbortSignal, onFailure: (failure: PeerFailure) => void) => Promise<ServicePeer>
+type Find = (
+  signal: AbortSignal,
+  onFailure: (failure: PeerFailure) => void
+) => Promise<ConnectedPeer>
 
 const hang = (): Promise<never> => new Promise(() => undefined)
 const fail = async (): Promise<never> => {

@@ -23,13 +23,15 @@ const APP = `
   import { encrypted } from 'waku-light/encryption'
   import { createLightNode } from 'waku-light/node'
   import { Subscription } from '../../src/extras/filter/subscription.ts'
+  import { FollowRequests } from '../../src/store/follow/follow-requests.ts'
+  import { Pager } from '../../src/store/paging/pager.ts'
   import { Posts } from './posts'
 
   const container = document.createElement('div')
   let root
   let props = { room: 'lobby', mode: 'visible' }
   export const calls = { page: 0, subscribe: 0 }
-  for (const [name, { prototype }, key] of [['page', StoreClient, 'page'], ['subscribe', Subscription, 'open']]) {
+  for (const [name, { prototype }, key] of [['page', Pager, 'read'], ['subscribe', Subscription, 'open']]) {
     const method = prototype[key]
     prototype[key] = function (...args) {
       calls[name]++
@@ -39,13 +41,12 @@ const APP = `
 
   /** What has happened in the page. A test can empty these lists. */
   export const seen = { pageSizes: [], renders: [], mutations: [] }
-  const { follow } = StoreClient.prototype
-  StoreClient.prototype.follow = function (criteria, options) {
-    const onProgress = (event) => {
-      if (event.type === 'store:page') seen.pageSizes.push(event.detail.count)
-      options.onProgress(event)
+  const { readAt } = FollowRequests.prototype
+  FollowRequests.prototype.readAt = async function* (...args) {
+    for await (const page of readAt.apply(this, args)) {
+      seen.pageSizes.push(page.messages.length)
+      yield page
     }
-    return follow.call(this, criteria, { ...options, onProgress })
   }
   new MutationObserver((changes) => {
     seen.mutations.push(...changes.map(({ type, addedNodes }) => addedNodes[0]?.textContent ?? type))

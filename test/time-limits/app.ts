@@ -82,7 +82,7 @@ export class App {
     const noQuota = Object.assign(() => proof(), { prepare: async () => ({ waitUntilMs }) })
     for (const options of [{ proof: noQuota }, { proof }, { confirm: 'stored' }] as const) {
       const app = this.#nextApp()
-      const client = new LightPushClient({ ...this.#node, store }, { minBackoffMs: 8_000 })
+      const client = new LightPushClient(this.#node, { store, minBackoffMs: 8_000 })
       const message = { contentTopic: topicOf(app), payload: createPayload(app, 50) }
       calls.push(
         this.#call('push', app, async () => toPushOutcome(await client.push(message, options)))

@@ -314,18 +314,6 @@ describe('several service nodes, in a simulation', () => {
     expect(lookUps.map(({ socket }) => socket.node)).to.deep.equal([1, 1, 1, 2]) // The third round is thorough.
   })
 
-  it('confirms through a store that clones its options, as for a worker', async () => {
-    const { node, store, run } = await start(2)
-    const lightPush = new LightPushClient(node, {
-      store: {
-        has: (hashes, { signal, ...rest }) =>
-          store.has(hashes, { ...structuredClone(rest), signal })
-      }
-    })
-    const message = { contentTopic: ROOM, payload: setting.payload() }
-    expect(await run(lightPush.push(message, { confirm: 'stored' }))).to.include({ stored: true })
-  })
-
   it("waits for a shard's only node, however slow", async () => {
     const { world, node, run, setApart } = await start(4)
     for (const index of [1, 2, 3]) {

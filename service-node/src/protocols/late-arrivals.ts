@@ -1,10 +1,10 @@
 // A protocol between our own nodes. The request is a version in decimal, and the response is `LateArrivals` in JSON.
-import type { ServicePeers } from 'waku-light'
 import { hasErrorCode } from 'waku-light/errors'
 import type { Access } from '../access/access.ts'
 import type { Archive } from '../archive/archive.ts'
 import { findLateArrivals, LATE_ARRIVALS_KEY, type LateArrivals } from '../archive/late-arrivals.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
+import type { StorePeers } from '../resume/store-peers.ts'
 import type { Service } from './service.ts'
 
 const PROTOCOL = '/waku-light/store-late/1'
@@ -29,7 +29,7 @@ export function lateArrivals(archive: Archive, access: Access, rateLimits?: Rate
 
 /** A peer without this protocol counts as unchanged. */
 export async function askLateArrivals(
-  peers: Pick<ServicePeers, 'request'>,
+  peers: Pick<StorePeers, 'request'>,
   peerId: string,
   since: number,
   signal: AbortSignal

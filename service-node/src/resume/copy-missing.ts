@@ -1,7 +1,7 @@
 import type { TimeRange } from 'waku-light/archive'
-import { earlier, later } from 'waku-light/internal'
+import { earlier, later, type StoreReader } from 'waku-light/internal'
 import { toHex } from 'waku-light/message'
-import type { LookupOptions, StoreClient, StoredMessage } from 'waku-light/store'
+import type { LookupOptions, StoredMessage } from 'waku-light/store'
 import type { Archive } from '../archive/archive.ts'
 import { fromStoredMessage, isStorable } from '../archive/archived-message.ts'
 import type { Dropped } from '../archive/dropped.ts'
@@ -12,7 +12,7 @@ export interface CopyInit {
   readonly options: ResolvedOptions
   readonly archive: Archive
   readonly dropped: Dropped
-  readonly store: StoreClient
+  readonly store: StoreReader
 }
 
 /** A part of a peer's history that the archive has now. */

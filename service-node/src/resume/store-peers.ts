@@ -1,7 +1,7 @@
 import type { SubscriptionChangeData } from '@libp2p/gossipsub'
 import type { Connection, IdentifyResult, PeerId } from '@libp2p/interface'
-import type { PeerRequest, PeerResponse, ServicePeer, ServicePeers } from 'waku-light'
 import { ConnectionError } from 'waku-light/errors'
+import type { PeerPool, PeerRequest, PeerResponse, ServicePeer } from 'waku-light/internal'
 import type { StaticSharding } from 'waku-light/message'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { ask } from '../protocols/exchange.ts'
@@ -9,6 +9,7 @@ import type { PeerWatch } from '../relay/peer-watch.ts'
 import { USER_AGENT } from '../relay/rejoin-delay.ts'
 import { RELAY_PROTOCOL } from '../relay/relay.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
+import { createStorePeer } from './store-peer.ts'
 
 export interface StorePeersInit {
   readonly node: RelayNode
@@ -35,12 +36,12 @@ export type PeerListener = (change: {
 }) => void
 
 /** The connected peers that serve a store and relay to this node. Requests use existing connections; it never dials. */
-export class StorePeers implements ServicePeers {
+export class StorePeers implements PeerPool {
   readonly #init: StorePeersInit
   /** Peers of the same cluster with a store. */
   readonly #stores = new Map<string, PeerKind>()
   /** The store peers that share a pubsub topic with this node, so that new messages arrive by relay. */
-  readonly #ready = new Map<string, PeerId>()
+  readonly #ready = new Map<string, { readonly id: PeerId; readonly peer: ServicePeer }>()
   readonly #configured: Set<string>
   readonly #listeners = new Set<PeerListener>()
 
@@ -74,8 +75,12 @@ export class StorePeers implements ServicePeers {
     return this.#init.maxMessageBytes
   }
 
+  get isConnected(): boolean {
+    return this.#ready.size > 0
+  }
+
   candidates(): readonly ServicePeer[] {
-    return [...this.#ready.keys()].map((peerId) => ({ peerId }))
+    return Array.from(this.#ready.values(), ({ peer }) => peer)
   }
 
   /** Returns the peers whose store counts as complete: the configured peers, or all peers if none is configured. */
@@ -110,17 +115,27 @@ export class StorePeers implements ServicePeers {
     return Promise.resolve(this.#init.network)
   }
 
+  /** Doesn't wait, because resume tries again when a peer connects. */
+  async waitForConnection(): Promise<void> {}
+
+  /** Only checks that the peer is connected. */
+  dial(peerId: string): Promise<Connection> {
+    const { id } = this.#ready.get(peerId) ?? {}
+    const connection = id && this.#connection(id)
+    return connection
+      ? Promise.resolve(connection)
+      : Promise.reject(new ConnectionError('the peer is not connected'))
+  }
+
+  /** The peers keep their order. */
+  reportResult(): void {}
+
   async request(
-    { peerId }: ServicePeer,
+    { peerId }: Pick<ServicePeer, 'peerId'>,
     request: PeerRequest,
     signal: AbortSignal
-  ): Promise<PeerResponse & ServicePeer> {
-    const peer = this.#ready.get(peerId)
-    const connection = peer && this.#connection(peer)
-    if (connection === undefined) {
-      throw new ConnectionError('the peer is not connected')
-    }
-    return { peerId, ...(await ask(connection, request, signal)) }
+  ): Promise<PeerResponse> {
+    return { peerId, ...(await ask(await this.dial(peerId), request, signal)) }
   }
 
   /** Calls a listener when a peer connects or disconnects. Returns a function that removes it. */
@@ -148,7 +163,7 @@ export class StorePeers implements ServicePeers {
       return
     }
     if (connected) {
-      this.#ready.set(peerId, peer)
+      this.#ready.set(peerId, { id: peer, peer: createStorePeer(peerId) })
     } else {
       this.#ready.delete(peerId)
     }

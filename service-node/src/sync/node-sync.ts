@@ -1,8 +1,7 @@
 import type { IdentifyResult } from '@libp2p/interface'
 import { hasErrorCode } from 'waku-light/errors'
-import type { NodeSyncOptions } from 'waku-light/internal'
-import type { StoreClient } from 'waku-light/store'
-import { createSync, type Sync, type SyncNode, type SyncProgress } from 'waku-light/sync'
+import { type NodeSyncOptions, openSync, type StoreReader } from 'waku-light/internal'
+import type { Sync, SyncNode, SyncProgress } from 'waku-light/sync'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { Access } from '../access/access.ts'
 import type { Metrics } from '../admin/metrics.ts'
@@ -33,7 +32,7 @@ export interface NodeSyncInit {
   readonly node: RelayNode
   readonly watch: PeerWatch
   /** Fetches messages that are too large to transfer. */
-  readonly store: StoreClient
+  readonly store: StoreReader
   readonly metrics: Metrics
 }
 
@@ -66,7 +65,7 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
     maxEntries,
     platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
   }
-  const sync = await createSync(components, syncOptions)
+  const sync = await openSync(components, syncOptions)
   sync.onEvent((event) => record(init, event))
   return sync
 }

@@ -3,6 +3,8 @@ import { InvalidArgumentError } from '../../errors.ts'
 /** Marks criteria that the library has made. Their times and topics come from messages, so an odd one is no mistake of the app. */
 export const DERIVED = /* @__PURE__ */ Symbol('derived')
 
+export const NO_WRAPPERS = "Wrappers and mocks don't work; see waku-light/docs/more/testing.md"
+
 /**
  * Checks an integer.
  *
@@ -98,11 +100,7 @@ export function assertMethod(
   if (typeof (value as Record<string, unknown> | null | undefined)?.[method] === 'function') {
     return
   }
-  if (tagOf(given) === '[object Promise]') {
-    const subject = given === value ? parameter : 'the light node'
-    const problem = 'is not ready: you passed a promise. Did you forget await?'
-    throw Object.assign(new InvalidArgumentError(subject, problem), { parameter })
-  }
+  assertAwaited(parameter, given, given === value ? parameter : 'the light node')
   throw new InvalidArgumentError(
     parameter,
     typeof value === 'function' && parameter.endsWith('codec')
@@ -111,20 +109,32 @@ export function assertMethod(
   )
 }
 
+/** @throws an {@link InvalidArgumentError} if the value is a promise */
+export function assertAwaited(parameter: string, value: unknown, subject = parameter): void {
+  if (tagOf(value) === '[object Promise]') {
+    const problem = 'is not ready: you passed a promise. Did you forget await?'
+    throw Object.assign(new InvalidArgumentError(subject, problem), { parameter })
+  }
+}
+
 /**
- * Checks the first argument of a client.
+ * Checks a light node, or an object with the result of `createServicePeers`.
  *
- * @throws an {@link InvalidArgumentError} unless it has service peers
+ * @throws an {@link InvalidArgumentError} unless it has our own service peers
  */
-export function assertNode(components: { readonly servicePeers: unknown }): void {
-  const parameter = 'components.servicePeers'
-  if (components?.servicePeers === undefined && tagOf(components) !== '[object Promise]') {
+export function assertNode(
+  node: { readonly servicePeers?: unknown },
+  parameter = 'components.servicePeers'
+): void {
+  assertAwaited(parameter, node?.servicePeers ?? node, 'the light node')
+  if (tagOf(node?.servicePeers) !== '[object ServicePeers]') {
     throw new InvalidArgumentError(
       parameter,
-      'is missing; pass the result of await createLightNode({ serviceNodes: [address] })'
+      node?.servicePeers === undefined
+        ? 'is missing; pass the result of await createLightNode({ serviceNodes: [address] })'
+        : `must come from a light node or from createServicePeers. ${NO_WRAPPERS}`
     )
   }
-  assertMethod(parameter, components.servicePeers, 'request', components)
 }
 
 /**

@@ -13,7 +13,7 @@ export function worthWaitingFor(peers: readonly ServicePeer[]): readonly Service
   if (!peers.some(isWorking)) {
     return peers
   }
-  peers.slice(0, MAX_HEDGED_NODES).forEach((peer) => peer.recheck?.())
+  peers.slice(0, MAX_HEDGED_NODES).forEach((peer) => peer.recheck())
   return peers.filter(({ isUnresponsive }) => !isUnresponsive)
 }
 
@@ -47,14 +47,14 @@ export async function untilOverdue(
 ): Promise<number> {
   const wasUnresponsive = peer?.isUnresponsive
   const limitMs = (): number => (wasUnresponsive && peer.isUnresponsive ? BRIEF_MS : patienceMs)
-  peer?.recheck?.()
+  peer?.recheck()
   let silentMs = 0
   while (silentMs < limitMs() || !mayGiveUp()) {
     const seenAtMs = request.movedAtMs(Infinity)
     await sleep(BRIEF_MS, signal)
     silentMs = request.movedAtMs(Infinity) > seenAtMs ? 0 : silentMs + BRIEF_MS
   }
-  peer?.demote?.('silent')
+  peer?.demote('silent')
   return silentMs
 }
 

@@ -2,11 +2,11 @@ import type { PeerFailure } from '../../errors.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ServicePeer } from './service-peers.ts'
 
-/** The option that holds a {@link ReadPolicy}. A symbol passes through a wrapper's `...options`, but is left out of a clone for a worker. */
-export const POLICY: unique symbol = /* @__PURE__ */ Symbol('policy')
-
 /** The policy of reads that ask what one node has, or that choose their nodes themselves. */
 export const ANY_NODE = { needs: 'any' } as const
+
+/** The policy of reads that must not throw for want of the first listed node. */
+export const WORKING_NODES = { needs: 'working' } as const
 
 /** One of the first two listed nodes of a shard, which a read has gone on without. */
 export interface MissingNode extends PeerFailure {
@@ -40,4 +40,18 @@ export interface ReadPolicy {
   readonly onAnswer?: (peerId: string, bytes: number) => void
   /** Gets the number of bytes that have yet to arrive. If it throws, the query ends with that error. */
   readonly onPending?: (bytes: number) => void
+}
+
+/** The part of a store reader with which senders confirm their messages. */
+export interface HashFinder {
+  has(
+    hashes: readonly Uint8Array[],
+    options: {
+      readonly within: object
+      readonly exceptPeerIds: readonly string[]
+      readonly signal: AbortSignal
+      readonly timeoutMs: number
+      readonly policy: ReadPolicy
+    }
+  ): Promise<readonly boolean[]>
 }

@@ -1,10 +1,12 @@
 import { concatBytes } from '@noble/hashes/utils.js'
 import { wallNow } from '../../base/lib/async/clock.ts'
 import { encodeText, isSame } from '../../base/lib/bytes.ts'
-import { assertKnownKeys, assertMethod, assertObject } from '../../base/lib/checks.ts'
+import { assertKnownKeys, assertObject } from '../../base/lib/checks.ts'
+import { internalsOf } from '../../base/lib/own-client.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { DecryptionError, FileExpiredError } from '../../errors.ts'
+import type { StoreClient } from '../../store/store-client.ts'
 import type { StoreReader } from '../../store/store-reader.ts'
 import { decryptSymmetric } from '../encryption/ciphers.ts'
 import { assertWebCrypto } from '../encryption/keys.ts'
@@ -15,7 +17,7 @@ import { runTransfer, TRANSFER_OPTIONS, type Transfer, type TransferOptions } fr
 
 /** The clients that {@link downloadFile} needs. */
 export interface DownloadClients {
-  readonly store: Pick<StoreReader, 'lookup'>
+  readonly store: StoreClient
 }
 
 /** Types that browsers show without running anything. No `+`, since all XML can hold scripts. */
@@ -59,13 +61,14 @@ export async function downloadFile(
   reference: string,
   options: TransferOptions = {}
 ): Promise<Blob> {
-  assertMethod('clients.store', clients?.store, 'lookup')
+  const store = internalsOf('clients.store', clients?.store, 'StoreClient')
   assertObject('options', options)
   assertKnownKeys(options, TRANSFER_OPTIONS)
   const file = parseReference(reference)
   assertWebCrypto()
-  return await runTransfer('download', file.size, options, clients.store, async (transfer) => {
-    const download = new Download(clients, file, transfer)
+  const { closing } = store.servicePeers
+  return await runTransfer('download', file.size, options, closing, async (transfer) => {
+    const download = new Download(store, file, transfer)
     let parts = [file.root]
     for (let depth = file.depth; depth > 0; depth--) {
       const list = new Blob(await download.fetch(parts, false))
@@ -77,13 +80,13 @@ export async function downloadFile(
 }
 
 class Download {
-  readonly #store: DownloadClients['store']
+  readonly #store: StoreReader
   readonly #key: Uint8Array
   readonly #topicBytes: number
   readonly #transfer: Transfer
   readonly #finder: Finder
 
-  constructor({ store }: DownloadClients, file: Reference, transfer: Transfer) {
+  constructor(store: StoreReader, file: Reference, transfer: Transfer) {
     this.#store = store
     this.#key = file.key
     this.#topicBytes = encodeText(toPartsTopic(file)).length

@@ -1,7 +1,7 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { DERIVED } from '../../base/lib/checks.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
-import { ANY_NODE, POLICY } from '../../base/peers/read-policy.ts'
+import { ANY_NODE } from '../../base/peers/read-policy.ts'
 import { hasErrorCode, LimitExceededError } from '../../errors.ts'
 import type { StoreProgress } from '../../store/model/page.ts'
 import type { LookupOptions } from '../../store/options.ts'
@@ -121,7 +121,7 @@ export class Finder {
         }
       }
     }
-    const options = { within, peerId, exceptPeerIds: [...lacking], onProgress, [POLICY]: ANY_NODE }
+    const options = { within, peerId, exceptPeerIds: [...lacking], onProgress, policy: ANY_NODE }
     await flooded.run(({ signal }) =>
       ask(parts, { ...options, signal }, (part) => missing.delete(part))
     )

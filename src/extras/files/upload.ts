@@ -1,12 +1,13 @@
 import { wallNow } from '../../base/lib/async/clock.ts'
 import { encodeText, randomBytes } from '../../base/lib/bytes.ts'
-import { assertKnownKeys, assertMethod, assertObject, assertText } from '../../base/lib/checks.ts'
+import { assertKnownKeys, assertObject, assertText } from '../../base/lib/checks.ts'
+import { internalsOf } from '../../base/lib/own-client.ts'
 import { assertClock } from '../../base/lib/time.ts'
 import { assertTopic, parseContentTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightPushClient } from '../../light-push/light-push-client.ts'
 import { assertProver, type RateLimitProver } from '../../light-push/proof.ts'
-import type { StoreReader } from '../../store/store-reader.ts'
+import type { StoreClient } from '../../store/store-client.ts'
 import { assertWebCrypto } from '../encryption/keys.ts'
 import { assertFileSize, formatReference, KEY_BYTES, MAX_TEXT_BYTES } from './reference.ts'
 import { runTransfer, TRANSFER_OPTIONS, type TransferOptions } from './transfer.ts'
@@ -14,8 +15,8 @@ import { Uploader } from './uploader.ts'
 
 /** The clients that {@link uploadFile} needs. */
 export interface UploadClients {
-  readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
-  readonly store: Pick<StoreReader, 'has'>
+  readonly lightPush: LightPushClient
+  readonly store: StoreClient
 }
 
 /** Options for {@link uploadFile}. */
@@ -87,8 +88,8 @@ export async function uploadFile(
   file: Blob,
   options: UploadOptions
 ): Promise<string> {
-  assertMethod('clients.lightPush', clients?.lightPush, 'push')
-  assertMethod('clients.store', clients.store, 'has')
+  const lightPush = internalsOf('clients.lightPush', clients?.lightPush, 'LightPushClient')
+  const store = internalsOf('clients.store', clients.store, 'StoreClient')
   // Not `instanceof`: a Blob may come from another realm.
   if (!Number.isInteger(file?.size) || typeof file.slice !== 'function') {
     throw new InvalidArgumentError('file', 'must be a Blob or a File; use new Blob([bytes])')
@@ -110,15 +111,9 @@ export async function uploadFile(
   assertWebCrypto()
   const { size, type, name = '' } = file as Blob & { readonly name?: string }
   const place = { key: randomBytes(KEY_BYTES), prefix, pubsubTopic }
-  const stored = await runTransfer('upload', size, options, clients.store, (transfer) =>
-    new Uploader({
-      lightPush: clients.lightPush,
-      store: clients.store,
-      transfer,
-      place,
-      proof,
-      clock
-    }).run(file)
+  const { closing } = store.servicePeers
+  const stored = await runTransfer('upload', size, options, closing, (transfer) =>
+    new Uploader({ lightPush, store, transfer, place, proof, clock }).run(file)
   )
   return formatReference({ ...place, ...stored, size, name, type })
 }

@@ -8,9 +8,9 @@ import {
   LimitExceededError,
   NotStoredError
 } from '../../errors.ts'
-import type { LightPushClient } from '../../light-push/light-push-client.ts'
 import type { PushProgress } from '../../light-push/options.ts'
 import type { RateLimitProver } from '../../light-push/proof.ts'
+import type { Pusher } from '../../light-push/pusher.ts'
 import type { PushAttempt, PushResult } from '../../light-push/result.ts'
 import { toCause } from '../../light-push/sending/attempt.ts'
 import type { StoreReader } from '../../store/store-reader.ts'
@@ -45,8 +45,8 @@ const MAX_LOSSES = 3
 const QUICK_MS = 1_000
 
 export interface UploaderInit {
-  readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
-  readonly store: Pick<StoreReader, 'has'>
+  readonly lightPush: Pusher
+  readonly store: StoreReader
   readonly transfer: Transfer
   readonly place: Place
   readonly proof: RateLimitProver | undefined

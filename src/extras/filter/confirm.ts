@@ -1,6 +1,6 @@
 import { until, withDeadline } from '../../base/lib/async/deadline.ts'
 import { untilOverdue } from '../../base/peers/patience.ts'
-import { FILTER_DEFAULTS, type FilterSubscription } from './options.ts'
+import { FILTER_DEFAULTS } from './options.ts'
 import type { Subscription } from './subscription.ts'
 
 /**
@@ -10,13 +10,9 @@ import type { Subscription } from './subscription.ts'
  * @param countConnected - the number of connected nodes. Once that many have confirmed, others are not waited for
  */
 export async function confirm(
-  subscription: FilterSubscription,
+  { nodes, topics, redundancy }: Subscription,
   countConnected: () => number | undefined
 ): Promise<boolean> {
-  const { nodes, topics, redundancy } = subscription as Subscription
-  if (nodes === undefined) {
-    return true // An app's own filter client has only its state.
-  }
   const keys = [...topics.keys()]
   // An app that dials another node may know that the old ones are gone, before their connections show it.
   const dialedAtMs = Math.max(...nodes.all.map(({ connectedAtMs }) => connectedAtMs))

@@ -4,7 +4,7 @@ import { createRequestId } from '../../base/lib/bytes.ts'
 import { judge, REFUSAL_RETRY_MS } from '../../base/lib/verdict.ts'
 import { parsePubsubTopic } from '../../base/message/topics.ts'
 import type { ResponseStatus } from '../../base/peers/events/results.ts'
-import type { Pace, PaceOf, Turn } from '../../base/peers/limits/pace.ts'
+import type { Turn } from '../../base/peers/limits/pace.ts'
 import type { PeerResponse, ServicePeer, ServicePeers } from '../../base/peers/service-peers.ts'
 import {
   decodeFilterSubscribeResponse,
@@ -59,17 +59,18 @@ export function keyOf({ pubsubTopic, contentTopic }: Topic): string {
   return `${pubsubTopic} ${contentTopic}`
 }
 
-/** Backoff settings, and the clock and timers, which tests replace. */
+/** The limits of a channel, or the clock and timers of a test. */
 export interface FilterPlatform extends Partial<PauseSettings> {
   /** The clock of all times in a {@link FilterNode}, in milliseconds. It never goes back. */
   readonly now: () => number
   /** Milliseconds since the Unix epoch. */
   readonly wallNow: () => number
+  /** The size of the largest message to expect, or 0 for the usual limit. */
+  readonly maxMessageBytes: () => number
 }
 
 export interface FilterNodeInit extends FilterPlatform {
   readonly servicePeers: ServicePeers
-  readonly paceOf: PaceOf
   readonly emit: (event: FilterProgress) => void
   /** Called when the node accepts, refuses or loses topics, and when it becomes idle. */
   readonly onChange: () => void
@@ -99,7 +100,6 @@ export class FilterNode {
   invalidPushes = 0
   readonly peer: ServicePeer
   readonly #init: FilterNodeInit
-  readonly #pace: Pace
   readonly #pauses: Pauses
   readonly #refused = new Map<string, Refusal>()
   #wanted: ReadonlyMap<string, Topic> = new Map()
@@ -119,7 +119,6 @@ export class FilterNode {
   constructor(peer: ServicePeer, init: FilterNodeInit) {
     this.peer = peer
     this.#init = init
-    this.#pace = init.paceOf(peer)
     this.#pauses = new Pauses(init)
   }
 
@@ -296,7 +295,7 @@ export class FilterNode {
   }
 
   async #sendNext(): Promise<void> {
-    const turn = await this.#pace.enter({ gapMs: REQUEST_INTERVAL_MS }, this.#init.signal)
+    const turn = await this.peer.pace.enter({ gapMs: REQUEST_INTERVAL_MS }, this.#init.signal)
     this.#mustPing &&= this.held.size > 0 && this.#wanted.size > 0
     const change = this.#mustPing ? undefined : this.#nextChange()
     const { type, topics } = change ?? { type: 'ping', topics: [] }
@@ -427,7 +426,7 @@ export class FilterNode {
       : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId: response.peerId })
     turn.end(statusCode === 429 ? refusal : undefined)
     if (isAccepted && (type === 'subscribe' || type === 'ping')) {
-      servicePeers.pushHost?.offerStream(response.peerId)
+      servicePeers.pushHost.offerStream(response.peerId)
     }
     return refusal
   }

@@ -4,9 +4,8 @@ import { toHex } from '../../base/lib/bytes.ts'
 import { Listeners, onOnline } from '../../base/lib/listeners.ts'
 import { judge } from '../../base/lib/verdict.ts'
 import { messageHash, type StoredMessage } from '../../base/message/message.ts'
-import { createPaces, type PaceOf } from '../../base/peers/limits/pace.ts'
 import type { PushReceiver } from '../../base/peers/push-host.ts'
-import { hasId } from '../../base/peers/service-peers.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { decodeMessagePush, FILTER_SUBSCRIBE_PROTOCOL } from '../../base/wire/filter.ts'
 import { decodeWakuMessage } from '../../base/wire/message.ts'
 import {
@@ -16,7 +15,7 @@ import {
   ProtocolViolationError
 } from '../../errors.ts'
 import { FilterNode, type FilterPlatform, keyOf, type Topic } from './filter-node.ts'
-import type { FilterProgress, OwnFilterComponents } from './options.ts'
+import type { FilterProgress } from './options.ts'
 import { PushStreams } from './push-streams.ts'
 
 /** Minimum number of hashes to remember, so that a message is delivered once even if several nodes push it. */
@@ -51,10 +50,8 @@ export interface Subscriber {
  * because service nodes keep one set of topics for each peer id: closing one subscription must not end another.
  */
 export class FilterNodes implements PushReceiver, Work {
-  readonly #components: OwnFilterComponents
-  readonly #connections: Pick<OwnFilterComponents, 'connectedPeers' | 'onConnectionChange'>
+  readonly #servicePeers: ServicePeers
   readonly #platform: FilterPlatform
-  readonly #paceOf: PaceOf
   readonly #changes = new Listeners<void>()
   readonly #subscribers = new Set<Subscriber>()
   #nodes: FilterNode[] = []
@@ -70,12 +67,9 @@ export class FilterNodes implements PushReceiver, Work {
   #isAssignDue = false
   #replacedAtMs = -Infinity
 
-  constructor(components: OwnFilterComponents, platform: FilterPlatform) {
-    this.#components = components
-    const { pushHost = components } = components.servicePeers
-    this.#connections = components.onConnectionChange === undefined ? pushHost : components
+  constructor(servicePeers: ServicePeers, platform: FilterPlatform) {
+    this.#servicePeers = servicePeers
     this.#platform = platform
-    this.#paceOf = createPaces(platform)
   }
 
   /** Calls a listener when nodes accept, refuse or lose topics. Returns a function that removes it. */
@@ -166,7 +160,7 @@ export class FilterNodes implements PushReceiver, Work {
       new PushStreams(
         connection,
         (frame) => this.#onPush(frame, peerId),
-        () => this.#components.servicePeers.maxMessageBytes ?? 0
+        this.#platform.maxMessageBytes
       )
     this.#streams.set(connection, streams)
     const signal = this.#running?.signal ?? AbortSignal.abort()
@@ -224,23 +218,19 @@ export class FilterNodes implements PushReceiver, Work {
     this.#nodes = []
     const { signal } = this.#running
     onOnline(() => this.#nodes.forEach((node) => node.check()), signal)
-    const { servicePeers } = this.#components
-    const removePeerListener = servicePeers.onChange?.(() => {
+    const { pushHost } = this.#servicePeers
+    const removePeerListener = this.#servicePeers.onChange(() => {
       if (this.#updateNodes(signal)) {
         this.#assign()
         this.#changes.emit()
       }
     })
-    const removeConnectionListener = this.#connections.onConnectionChange?.(
-      ({ peerId, connected }) => {
-        const node = this.#nodes.find((candidate) => candidate.peerId === peerId)
-        node?.onConnectionChange(connected)
-      }
-    )
-    signal.addEventListener('abort', () => {
-      removePeerListener?.()
-      removeConnectionListener?.()
+    const removeConnectionListener = pushHost.onConnectionChange(({ peerId, connected }) => {
+      const node = this.#nodes.find((candidate) => candidate.peerId === peerId)
+      node?.onConnectionChange(connected)
     })
+    signal.addEventListener('abort', removePeerListener)
+    signal.addEventListener('abort', removeConnectionListener)
   }
 
   #stop(reason?: Error): void {
@@ -269,7 +259,7 @@ export class FilterNodes implements PushReceiver, Work {
       return
     }
     this.#updateNodes(this.#running.signal)
-    const { connectedPeers = [] } = this.#connections
+    const { connectedPeers } = this.#servicePeers.pushHost
     const isConnected = ({ peerId }: FilterNode): boolean => connectedPeers.includes(peerId)
     const ranked = this.#nodes.toSorted(
       (a, b) => rankOf(a, isConnected(a)) - rankOf(b, isConnected(b)) || a.failedAtMs - b.failedAtMs
@@ -298,9 +288,9 @@ export class FilterNodes implements PushReceiver, Work {
 
   /** Follows the light node's list of nodes. Returns whether it has changed. */
   #updateNodes(signal: AbortSignal): boolean {
-    const { servicePeers } = this.#components
+    const servicePeers = this.#servicePeers
     const peers = servicePeers.candidates([FILTER_SUBSCRIBE_PROTOCOL])
-    const removed = this.#nodes.filter((node) => !peers.some((peer) => hasId(peer, node.peerId)))
+    const removed = this.#nodes.filter((node) => !peers.some((peer) => peer.hasId(node.peerId)))
     this.#nodes = this.#nodes.filter((node) => !removed.includes(node))
     for (const node of removed) {
       node.held.clear()
@@ -312,7 +302,6 @@ export class FilterNodes implements PushReceiver, Work {
         const node: FilterNode = new FilterNode(peer, {
           ...this.#platform,
           servicePeers,
-          paceOf: this.#paceOf,
           signal,
           emit: (event) => this.#emit(event),
           onChange: () => this.#onNodeChange(node)

@@ -3,49 +3,42 @@ import { Deadline, until } from '../../base/lib/async/deadline.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { toPubsubTopic } from '../../base/message/topics.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { FILTER_PUSH_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL } from '../../base/wire/filter.ts'
 import { hasErrorCode, UnsupportedError } from '../../errors.ts'
 import type { FilterPlatform } from './filter-node.ts'
 import { FilterNodes } from './filter-nodes.ts'
-import {
-  FILTER_DEFAULTS,
-  type FilterCriteria,
-  type FilterOptions,
-  type FilterSubscription,
-  type OwnFilterComponents
-} from './options.ts'
+import { FILTER_DEFAULTS, type FilterCriteria, type FilterOptions } from './options.ts'
 import { Subscription } from './subscription.ts'
 
-/** `FilterClient.subscribe` for arguments that need no checks. The content topics must be distinct. */
-export type Subscribe = (
-  criteria: FilterCriteria,
-  onMessage: (message: StoredMessage) => void,
-  options?: FilterOptions,
-  onClose?: () => void
-) => Promise<FilterSubscription>
+/** The internal interface of a filter client. */
+export interface Subscriber {
+  /** `FilterClient.subscribe` for arguments that need no checks. The content topics must be distinct. */
+  readonly subscribe: (
+    criteria: FilterCriteria,
+    onMessage: (message: StoredMessage) => void,
+    options?: FilterOptions,
+    onClose?: () => void
+  ) => Promise<Subscription>
+}
 
-/** Returns a function that subscribes. All such functions of one host share their nodes. */
-export function createSubscribe(
-  components: OwnFilterComponents,
+/** Creates a subscriber without a client, for smaller bundles. All subscribers of one light node share their nodes. */
+export function createSubscriber(
+  servicePeers: ServicePeers,
   platform?: Partial<FilterPlatform>
-): Subscribe {
-  const { filterHost } = components
-  const { pushHost } = components.servicePeers
-  const shared = pushHost?.filterHost ?? filterHost ?? {}
-  shared.receiver ??= new FilterNodes(components, {
+): Subscriber {
+  const { pushHost } = servicePeers
+  pushHost.receiver ??= new FilterNodes(servicePeers, {
     now: monotonicNowWithSleep,
     wallNow: platform?.now ?? wallNow,
+    maxMessageBytes: () => servicePeers.maxMessageBytes ?? 0,
     ...platform
   })
-  const nodes = shared.receiver as FilterNodes // set here and nowhere else
-  if (filterHost === undefined) {
-    pushHost?.open().catch(() => undefined) // before the first dial, if possible
-  } else {
-    filterHost.receiver = nodes // The app may pass the streams there from a handler of its own.
-  }
+  const nodes = pushHost.receiver as FilterNodes // set here and nowhere else
+  pushHost.open().catch(() => undefined) // before the first dial, if possible
 
-  return async ({ contentTopics, pubsubTopic }, onMessage, options = {}, onClose = undefined) => {
-    const { servicePeers } = components
+  const subscribe: Subscriber['subscribe'] = async (criteria, onMessage, options = {}, onClose) => {
+    const { contentTopics, pubsubTopic } = criteria
     const { redundancy = FILTER_DEFAULTS.redundancy, onProgress } = options
     const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress, onClose })
     if (contentTopics.length === 0) {
@@ -58,14 +51,14 @@ export function createSubscribe(
       const deadline = Deadline.start('subscribe', options, FILTER_DEFAULTS.timeoutMs, closing)
       await deadline.run(async () => {
         const { signal } = deadline.follow(nodes)
-        if (pushHost !== undefined && !(await pushHost.open()) && filterHost === undefined) {
+        if (!(await pushHost.open())) {
           throw new UnsupportedError(
             `this libp2p node already has a handler for ${FILTER_PUSH_PROTOCOL}`
           )
         }
         const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
         if (servicePeers.candidates().length === 0) {
-          await servicePeers.waitForConnection?.(signal)
+          await servicePeers.waitForConnection(signal)
         }
         signal.throwIfAborted()
         subscription.open(
@@ -78,7 +71,7 @@ export function createSubscribe(
           }))
         )
         const searching = servicePeers
-          .waitForConnection?.(signal, [FILTER_SUBSCRIBE_PROTOCOL])
+          .waitForConnection(signal, [FILTER_SUBSCRIBE_PROTOCOL])
           .catch(() => undefined) // the nodes' failures say more
         await until(nodes, () => subscription.isSettled, signal)
         if (!subscription.isAccepted) {
@@ -101,4 +94,5 @@ export function createSubscribe(
     const closed = failures.find(({ error }) => hasErrorCode(error, 'ERR_CLOSED'))
     throw closed?.error ?? createOutageError(failures)
   }
+  return { subscribe }
 }

@@ -8,7 +8,7 @@ import { deriveMeta, ENCRYPTED, hasContentId, idOf } from '../../base/message/id
 import { assertMessage, messageHash, type WakuMessage } from '../../base/message/message.ts'
 import { type Addition, type EnqueueOptions, toEntry } from './enqueue.ts'
 import type { OutboxMessage } from './entry.ts'
-import type { OutboxComponents, OutboxSettings } from './options.ts'
+import type { OutboxParts, OutboxSettings } from './options.ts'
 
 const NO_BYTES = /* @__PURE__ */ new Uint8Array()
 
@@ -54,7 +54,7 @@ export function toEncodedEntry(
   given: OutboxData,
   { codec, ...options }: EnqueueOptions & { readonly codec?: unknown },
   settings: OutboxSettings,
-  components: OutboxComponents
+  components: OutboxParts
 ): Addition | Promise<Addition> {
   assertData(given, codec)
   const { data, ...fields } = given

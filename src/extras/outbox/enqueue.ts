@@ -17,7 +17,7 @@ import { parseContentTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { assertNoData, assertNoSlip } from '../../light-push/slips.ts'
 import type { OutboxConfirmation, OutboxEntry, OutboxMessage } from './entry.ts'
-import { assertConfirmation, type OutboxComponents, type OutboxSettings } from './options.ts'
+import { assertConfirmation, type OutboxParts, type OutboxSettings } from './options.ts'
 import type { OutboxKey } from './storage.ts'
 
 const OPTIONS = ['id', 'key', 'ordered', 'pubsubTopic', 'confirm', 'restamp', 'signal', 'codec']
@@ -82,7 +82,7 @@ export function toEntry(
   given: OutboxMessage,
   options: EnqueueOptions,
   settings: OutboxSettings,
-  components: OutboxComponents
+  components: OutboxParts
 ): Addition {
   assertKnownKeys(options, OPTIONS)
   const { id = createRequestId(), pubsubTopic } = options

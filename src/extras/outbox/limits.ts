@@ -3,7 +3,7 @@ import { LimitExceededError } from '../../errors.ts'
 import type { NewEntry } from './enqueue.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
-import type { OutboxComponents, OutboxSettings } from './options.ts'
+import type { OutboxParts, OutboxSettings } from './options.ts'
 import { dropWithdrawn, findWithdrawals } from './withdrawals.ts'
 
 /** What an entry waits for, or how it has ended. Each kind has limits of its own, so that none displaces another. */
@@ -48,7 +48,7 @@ export async function forgetOldest({
   notifyTabs,
   drop
 }: {
-  readonly components: OutboxComponents
+  readonly components: OutboxParts
   readonly settings: OutboxSettings
   readonly entries: EntryList
   readonly notifyTabs: (ids: readonly string[]) => void

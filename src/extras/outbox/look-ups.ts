@@ -1,5 +1,5 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import type { PresenceStore } from '../../light-push/options.ts'
+import type { HashFinder } from '../../base/peers/read-policy.ts'
 import { findInStore, type LookUpOptions } from '../../light-push/sending/look-up.ts'
 import type { OutboxEntry, SentMessage } from './entry.ts'
 import type { OutboxSettings } from './options.ts'
@@ -46,7 +46,7 @@ export class LookUps {
    */
   async find(
     entry: OutboxEntry,
-    store: PresenceStore,
+    store: HashFinder,
     signal: AbortSignal,
     silent: readonly string[],
     spreadTo: readonly string[]
@@ -84,7 +84,7 @@ export class LookUps {
     key: string,
     batch: readonly OutboxEntry[],
     recipients: Pick<LookUpOptions, 'pushedTo' | 'spreadTo'>,
-    store: PresenceStore,
+    store: HashFinder,
     work: Deadline
   ): Batch['found'] {
     await this.#gather(batch)

@@ -5,7 +5,7 @@ import { StorageError } from '../../errors.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
 import { forgetOldest } from './limits.ts'
-import type { OutboxComponents, OutboxSettings } from './options.ts'
+import type { OutboxParts, OutboxSettings } from './options.ts'
 
 /** A change to an entry. Omitted details of the last attempt are deleted. */
 export type EntryChange = Partial<
@@ -41,7 +41,7 @@ const NO_DETAILS: EntryChange = {
 
 /** The time during which this tab is the one that sends. Only a session changes unfinished entries, but any tab can cancel one. */
 export interface OutboxSession {
-  readonly components: OutboxComponents
+  readonly components: OutboxParts
   readonly settings: OutboxSettings
   readonly entries: EntryList
   readonly pauses: Pauses

@@ -109,7 +109,7 @@ export class PendingList<T> {
     for (const event of ['online', 'offline']) {
       globalThis.addEventListener?.(event, update, { signal: ended.signal })
     }
-    const stops = [store?.servicePeers.onChange?.(update), () => ended.abort()]
+    const stops = [store?.servicePeers.onChange(update), () => ended.abort()]
     for (const queue of this.#queues) {
       queue.sender.use(store)
       stops.push(queue.changes.add(update))

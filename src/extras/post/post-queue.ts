@@ -110,7 +110,7 @@ export class PostQueue {
     await until(changing, () => Boolean(post.message ?? post.error ?? post.isGone), undefined)
     const { key, message, pubsubTopic } = post
     if (this.#name === false) {
-      this.sender.peers?.closing?.throwIfAborted()
+      this.sender.peers?.closing.throwIfAborted()
     }
     const outbox = message && !post.isGone && (await this.open())
     if (outbox && !post.isGone) {

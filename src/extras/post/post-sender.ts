@@ -2,14 +2,14 @@ import { wallNow } from '../../base/lib/async/clock.ts'
 import { Deadline, until } from '../../base/lib/async/deadline.ts'
 import { Listeners } from '../../base/lib/listeners.ts'
 import { distinctTimes } from '../../base/lib/time.ts'
-import { onConnect, type WatchedPeers } from '../../base/peers/client-peers.ts'
+import { onConnect } from '../../base/peers/on-connect.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { createPusher, type Pusher } from '../../light-push/pusher.ts'
-import { SPREAD, type Spread } from '../../light-push/sending/spread.ts'
-import type { StoreClient } from '../../store/store-client.ts'
+import type { Spread } from '../../light-push/sending/spread.ts'
+import type { ClientReader } from '../../store/store-client.ts'
 import { type Locks, requestLock } from '../lib/locks.ts'
 import type { DurableOutbox } from '../outbox/durable-outbox.ts'
-import { createSettings, type OutboxComponents } from '../outbox/options.ts'
+import { createSettings, type OutboxParts } from '../outbox/options.ts'
 import { openOutbox } from '../outbox/outbox.ts'
 import type { OutboxStorage } from '../outbox/storage.ts'
 
@@ -17,7 +17,7 @@ import type { OutboxStorage } from '../outbox/storage.ts'
 const MAX_ABSENT = 2
 
 interface Clients {
-  readonly store: StoreClient
+  readonly store: ClientReader
   readonly pusher: Pusher
 }
 
@@ -35,15 +35,15 @@ export class PostSender {
     this.#onClosed = onClosed
   }
 
-  get peers(): WatchedPeers | undefined {
+  get peers(): ServicePeers | undefined {
     return this.#clients?.store.servicePeers
   }
 
   /** Switches to the light node of a client, unless that is closed and there is another one. */
-  use(store: StoreClient | null | undefined): void {
-    const isWorse = this.peers !== undefined && store?.servicePeers.closing?.aborted
+  use(store: ClientReader | undefined): void {
+    const isWorse = this.peers !== undefined && store?.servicePeers.closing.aborted
     if (store && store.servicePeers !== this.peers && !isWorse) {
-      const pusher = createPusher({ servicePeers: store.servicePeers as ServicePeers }, {})
+      const pusher = createPusher(store.servicePeers, {})
       this.#clients = { store, pusher }
       this.#changes.emit()
     }
@@ -52,9 +52,9 @@ export class PostSender {
   async open(storage: OutboxStorage, locks: Locks | undefined): Promise<DurableOutbox> {
     const clients = (): Clients => this.#clients as Clients // Only a holder of the lock calls them.
     const push: Pusher['push'] = (...args) => clients().pusher.push(...args)
-    const spread: Spread = (...args) => clients().pusher[SPREAD](...args)
-    const components: OutboxComponents = {
-      lightPush: { push, pushWithSender: push, [SPREAD]: spread },
+    const spread: Spread = (...args) => clients().pusher.spread(...args)
+    const components: OutboxParts = {
+      lightPush: { push, spread },
       store: { has: (...args) => clients().store.has(...args) },
       storage
     }
@@ -65,7 +65,6 @@ export class PostSender {
         () => outbox.retryNow()
       )
     const settings = createSettings(
-      components,
       { confirm: 'stored', restamp: true, maxMessageBytes: Infinity }, // Posts are checked when they are encoded.
       {
         locks: { request },
@@ -84,14 +83,15 @@ export class PostSender {
     onConnected: () => void
   ): Promise<T> {
     const changing = { onChange: (listener: () => void) => this.#changes.add(listener) }
-    await until(changing, () => this.peers !== undefined && !this.peers.closing?.aborted, signal)
-    const work = new Deadline([signal, this.peers?.closing])
-    const stops = [this.#changes.add(() => work.abort()), onConnect(this.peers, onConnected)]
+    await until(changing, () => this.peers !== undefined && !this.peers.closing.aborted, signal)
+    const peers = this.peers as ServicePeers
+    const work = new Deadline([signal, peers.closing])
+    const stops = [this.#changes.add(() => work.abort()), onConnect(peers, onConnected)]
     try {
       return await work.run(() => task(work.signal))
     } finally {
       stops.forEach((stop) => stop())
-      if (this.peers?.closing?.aborted) {
+      if (this.peers?.closing.aborted) {
         this.#onClosed()
       }
     }

@@ -8,7 +8,7 @@ import type { ArchiveKey } from '../archive/archive.ts'
 import { cutCoverage } from '../archive/input.ts'
 import { type StoreContext, toQuery } from './context.ts'
 import type { Part } from './scope.ts'
-import { type NodeRequest, reportAnswer } from './store-nodes.ts'
+import type { NodeRequest } from './store-nodes.ts'
 
 /** Hashes in one look-up; more would take several requests. */
 const MAX_LOOKUP_HASHES = 99
@@ -116,7 +116,7 @@ export async function compare(
     .map((part) => ({ ...part, times: [] as bigint[] }))
   const direction = limited.length > 0 ? 'backward' : 'forward'
   const list = (messages: readonly { messageHash: Uint8Array }[], isAdded: boolean): void => {
-    reportAnswer(request)
+    request.onAnswer()
     for (const { messageHash } of messages) {
       listed.set(toHex(messageHash), isAdded)
     }
@@ -153,7 +153,7 @@ export async function compare(
           }
         }
       }
-      reportAnswer(request)
+      request.onAnswer()
       await fetchMissing(context, hashes, put, request)
       return listed
     } catch (error) {

@@ -3,15 +3,14 @@ import type { StoreCriteria } from '../../store/model/criteria.ts'
 import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { ClockSkew } from './clock-skew.ts'
 import { NetworkTime } from './network-time.ts'
-import type { ResumeComponents, ResumeSettings } from './options.ts'
+import type { ResumeParts, ResumeSettings } from './options.ts'
 import { NO_END, type Part, type Scope } from './scope.ts'
 import { StoreNodes } from './store-nodes.ts'
 import { ArchiveUpdater } from './updater.ts'
 
 /** What all scopes of one archive share. */
-export interface Context extends ResumeComponents {
-  readonly archive: ResumeComponents['archive'] &
-    Partial<Pick<ChannelArchive, 'receipts' | 'lastSeq'>>
+export interface Context extends ResumeParts {
+  readonly archive: ResumeParts['archive'] & Partial<Pick<ChannelArchive, 'receipts' | 'lastSeq'>>
   readonly settings: ResumeSettings
   readonly nodes: StoreNodes
   readonly time: NetworkTime
@@ -26,7 +25,7 @@ export interface Context extends ResumeComponents {
 /** A {@link Context} with a store client. */
 export type StoreContext = Context & { readonly store: NonNullable<Context['store']> }
 
-export function createContext<Components extends ResumeComponents>(
+export function createContext<Components extends ResumeParts>(
   components: Components,
   settings: ResumeSettings,
   hooks: Pick<Context, 'onChange' | 'isFatal'>

@@ -131,7 +131,7 @@ export class FollowedTopic {
   retryForbidden(): void {
     if (!this.isLive) {
       this.#pauses.wake()
-      this.#subscription?.retryForbidden?.()
+      this.#subscription?.retryForbidden()
     }
   }
 

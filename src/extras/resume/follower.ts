@@ -4,8 +4,8 @@ import { ClosedError, type PeerFailure } from '../../errors.ts'
 import { createContext, type StoreContext } from './context.ts'
 import { FollowedTopic } from './followed-topic.ts'
 import {
-  type ResumeComponents,
   type ResumeOptions,
+  type ResumeParts,
   type ResumeSettings,
   withDefaults
 } from './options.ts'
@@ -103,7 +103,7 @@ interface Entry {
 
 /** Creates the {@link Follower} of an archive. The caller checks the arguments. */
 export function createFollower(
-  components: ResumeComponents & Pick<StoreContext, 'store'>,
+  components: ResumeParts & Pick<StoreContext, 'store'>,
   { onChange, onMisdated, ...options }: FollowerOptions
 ): Follower {
   const settings = { ...withDefaults(options), onMisdated }

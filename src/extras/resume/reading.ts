@@ -3,7 +3,7 @@ import { earlier, isWithin, later } from '../../base/lib/ranges.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
 import { NO_END, type Part, type Scope } from './scope.ts'
-import { type NodeRequest, reportAnswer } from './store-nodes.ts'
+import type { NodeRequest } from './store-nodes.ts'
 import type { Compared } from './updater.ts'
 
 /** A topic's share of a walk with others. Then it continues alone, so that it does not delay them. */
@@ -158,7 +158,7 @@ async function read(
   /** Messages whose timestamp the next page may share. Stored again with that page, because they may have been pruned meanwhile. */
   let edge: readonly StoredMessage[] = []
   for await (const page of store.queryPages(toQuery(context, open), { direction, ...request })) {
-    reportAnswer(request)
+    request.onAnswer()
     propagated = later(propagated, time.observe(page.messages))
     const isLast = page.completeness !== 'more'
     const passed = {

@@ -9,35 +9,30 @@ import {
   REFUSAL_RETRY_MS
 } from '../../base/lib/verdict.ts'
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
-import { createOutageError } from '../../base/peers/outage.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
-import { POLICY } from '../../base/peers/read-policy.ts'
+import { type ReadPolicy, WORKING_NODES } from '../../base/peers/read-policy.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { countServed, rankByShards } from '../../base/peers/shards.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
 import { hasErrorCode, type PeerFailure, TimeoutError } from '../../errors.ts'
 import { DOWN_MS, lagOf } from '../../store/merge/lag.ts'
 import { type Criteria, toSubQueries } from '../../store/model/criteria.ts'
-import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options.ts'
+import { RESUME_DEFAULTS, type ResumeParts, type ResumeSettings } from './options.ts'
+import { type Answers, Round, type Target, toRefusalOrOutage } from './round.ts'
 
 /** Longest time with one node, because a node can invent messages endlessly. Messages read before that stay stored. */
 const NODE_TIMEOUT_MS = 600_000
 /** While somebody waits for all nodes, one that answers nothing for this long counts as dead, even if no other has answered. */
 const SILENCE_MS = 10_000
 
-/** See {@link reportAnswer}. It is a symbol, because a request is passed to the store client as its options. */
-const ON_ANSWER: unique symbol = /* @__PURE__ */ Symbol('answer')
-
-/** If the store client chooses the nodes, it must not throw for want of the first one. */
-const WORKING = { needs: 'working' } as const
-
-/** How to ask a store node. */
+/** How to ask a store node. It also serves as the options of a read. */
 export interface NodeRequest {
   /** Without it, the store client chooses a node. */
   readonly peerId?: string | undefined
   readonly signal: AbortSignal
-  readonly [ON_ANSWER]?: () => void
-  readonly [POLICY]?: typeof WORKING
+  readonly policy: ReadPolicy
+  /** Counts an answer as progress of this request, and ends the same request at other nodes. */
+  readonly onAnswer: () => void
 }
 
 /** What the caller of one request hears about it. */
@@ -53,14 +48,6 @@ export interface Waiting {
   readonly isUrgent: () => boolean
   /** Tells whether they want the whole history. The first listed node then gets its time, as long as it is connected. */
   readonly needsFirst?: () => boolean
-}
-
-/** The outcome of asking all nodes. */
-export interface Answers {
-  /** False if a node has failed that may answer later. */
-  readonly isComplete: boolean
-  /** The place of the first such node among the listed ones of the shard, from 0. Infinity if it is not listed. */
-  readonly firstMissing: number
 }
 
 /** Topics that share their requests. */
@@ -81,19 +68,29 @@ interface Candidates {
 
 type Ask<T> = (request: NodeRequest) => Promise<T>
 
+/** One call of {@link StoreNodes.askAll}. */
+interface Question {
+  readonly ask: Ask<unknown>
+  readonly waiting: Waiting
+  readonly round: Round
+  readonly signal: AbortSignal
+  /** Resolved by the first answer, unless slow nodes get their time. */
+  readonly answered: PromiseWithResolvers<void>
+}
+
 /** Chooses the store nodes to ask, and collects their failures. */
 export class StoreNodes {
   /** The nodes that forbid these topics. They are not asked for a while. */
   readonly refusals = new Map<string | undefined, { error: Error; untilMs: number }>()
   /** True if no later comparison will make up for a slow node, so that it gets its time even after another has answered. */
   isLastChance = false
-  readonly #node: ResumeNode | undefined
+  readonly #node: ResumeParts['node']
   readonly #settings: ResumeSettings
   /** The nodes for which a whole history has waited in vain, until they answer again. */
   readonly #timedOut = new Set<string | undefined>()
   #group: Group | undefined
 
-  constructor(node: ResumeNode | undefined, settings: ResumeSettings) {
+  constructor(node: ResumeParts['node'], settings: ResumeSettings) {
     this.#node = node
     this.#settings = settings
   }
@@ -144,13 +141,13 @@ export class StoreNodes {
     }
     // No node counts as silent while the first connection is being made.
     const sleep = async (ms: number, inner: AbortSignal): Promise<void> => {
-      await this.#node?.servicePeers.waitForConnection?.(inner)
+      await this.#node?.servicePeers.waitForConnection(inner)
       await this.#settings.sleep(ms, inner)
     }
     // A page may be on its way, unless the node has no connection or has just refused.
     const isPatient = (): boolean =>
       this.#node?.connectedPeers?.includes(latest?.peerId ?? '') !== false &&
-      !latest?.pace?.isPausing
+      !latest?.pace.isPausing
     while (left.length > 0) {
       const hasNext = left.length + spare.length > 1
       const answer = await hedge(askNext, hasNext ? askNext : undefined, {
@@ -162,7 +159,7 @@ export class StoreNodes {
         return answer[0]
       }
     }
-    throw toError(failures)
+    throw toRefusalOrOutage(failures)
   }
 
   /**
@@ -176,66 +173,52 @@ export class StoreNodes {
       await this.askAny(0, ask, signal)
       return { isComplete: true, firstMissing: Infinity }
     }
+    const { maxNodes } = this.#settings
+    const { ranked = [undefined], listed = [] } = (await this.#findCandidates(signal)) ?? {}
+    const best: Target[] = ranked.slice(0, maxNodes)
+    const isLowered = maxNodes < RESUME_DEFAULTS.maxNodes
+    const round = new Round(listed.filter((peer) => !isLowered || best.includes(peer)))
+    const question = { ask, waiting, round, signal, answered: Promise.withResolvers<void>() }
+    let due = [...new Set([...best, ...round.findDue(maxNodes)])]
+    while (due.length > 0) {
+      await Promise.all(due.map((peer) => this.#askInRound(peer, question)))
+      due = round.findDue(maxNodes)
+    }
+    return round.conclude()
+  }
+
+  /** While somebody waits, gives up on a node that is dead, or that is silent after another one has answered. */
+  async #askInRound(peer: Target, question: Question): Promise<void> {
+    const { ask, waiting, round, signal, answered } = question
     const { isUrgent, needsFirst } = waiting
-    const { sleep, maxNodes } = this.#settings
-    const candidates = await this.#findCandidates(signal)
-    const best: (ServicePeer | undefined)[] = candidates?.ranked.slice(0, maxNodes) ?? [undefined]
-    const listed = (candidates?.listed ?? []).filter(
-      (peer) => maxNodes >= RESUME_DEFAULTS.maxNodes || best.includes(peer)
-    )
-    /** The nodes whose requests have ended, with their failures unless they have succeeded. */
-    const results = new Map<ServicePeer | undefined, PeerFailure[] | undefined>()
-    const isUnfit = (peer: ServicePeer | undefined): boolean =>
-      results.get(peer)?.some(({ error }) => isUnsupported(error)) === true
-    /** Only the answers of the nodes before it show whether a node is the first that serves the shard. */
-    const mayBeFirst = (peer: ServicePeer): boolean =>
-      listed.find((one) => one === peer || (results.has(one) && !isUnfit(one))) === peer
-    const answered = Promise.withResolvers<void>()
-    const askOne = async (peer: ServicePeer | undefined): Promise<void> => {
-      const isAwaited = (): boolean =>
-        !!peer && !!needsFirst?.() && mayBeFirst(peer) && this.#isOnlySlow(peer)
-      const watch = (request: Deadline): void => {
-        const mayGiveUp = (): boolean => isUrgent() && !isAwaited()
-        const options = { peer, mayGiveUp, signal: request.signal, sleep }
-        const isDead = (): boolean => isUrgent() && request.movedAtMs(Infinity) === -Infinity
-        this.#limit(request, SILENCE_MS, isDead)
-        answered.promise.then(
-          () => request.aborted || giveUpWhenOverdue('resume', request, options),
-          () => {}
-        )
+    const isNeeded = (): boolean =>
+      !!peer && !!needsFirst?.() && round.mayBeFirst(peer) && this.#isOnlySlow(peer)
+    const watch = (request: Deadline): void => {
+      this.#limit(
+        request,
+        SILENCE_MS,
+        () => isUrgent() && request.movedAtMs(Infinity) === -Infinity
+      )
+      const mayGiveUp = (): boolean => isUrgent() && !isNeeded()
+      const options = { peer, mayGiveUp, signal: request.signal, sleep: this.#settings.sleep }
+      answered.promise.then(
+        () => request.aborted || giveUpWhenOverdue('resume', request, options),
+        () => {}
+      )
+    }
+    round.outcomes.set(peer, 'running')
+    try {
+      await this.#ask(peer, ask, signal, { watch })
+      round.outcomes.set(peer, 'answered')
+      if (!this.isLastChance) {
+        answered.resolve()
       }
-      try {
-        await this.#ask(peer, ask, signal, { watch })
-        results.set(peer, undefined)
-        if (!this.isLastChance) {
-          answered.resolve()
-        }
-      } catch (error) {
-        results.set(peer, toFailures(peer?.peerId, toPeerError(error, signal)))
-        if (isAwaited()) {
-          this.#timedOut.add(peer?.peerId)
-        }
+    } catch (error) {
+      round.outcomes.set(peer, toFailures(peer?.peerId, toPeerError(error, signal)))
+      if (isNeeded()) {
+        this.#timedOut.add(peer?.peerId)
       }
     }
-    const findDue = (): ServicePeer[] =>
-      listed
-        .filter((peer) => !isUnfit(peer))
-        .slice(0, maxNodes)
-        .filter((peer) => !results.has(peer))
-    const asked: (ServicePeer | undefined)[] = []
-    // A node that turns out to lack the shard makes room for the next listed one.
-    for (let due = [...new Set([...best, ...findDue()])]; due.length > 0; due = findDue()) {
-      asked.push(...due)
-      await Promise.all(due.map(askOne))
-    }
-    const failed = asked.filter((peer) => results.get(peer) !== undefined)
-    if (failed.length === asked.length) {
-      throw toError(failed.flatMap((peer) => results.get(peer) ?? []))
-    }
-    // A node may have turned out to be of another cluster.
-    const fit = inListedOrder(listed).filter((peer) => !isUnfit(peer))
-    const index = fit.findIndex((peer) => failed.includes(peer))
-    return { isComplete: failed.every(isUnfit), firstMissing: index < 0 ? Infinity : index }
   }
 
   /**
@@ -295,7 +278,7 @@ export class StoreNodes {
     }
     // Once a node has stated its shards, the network is known.
     const criteria = peers.some(({ shards }) => shards?.length) && this.#group?.sample()
-    const network = criteria && (await servicePeers?.network?.(signal))
+    const network = criteria && (await servicePeers?.network(signal))
     const served = (peer: ServicePeer): number =>
       criteria && network ? countServed(peer, toSubQueries(criteria, network), network) : 1
     const servers = peers.filter((peer) => served(peer) > 0)
@@ -313,7 +296,7 @@ export class StoreNodes {
   }
 
   async #ask<T>(
-    peer: ServicePeer | undefined,
+    peer: Target,
     ask: Ask<T>,
     outer: AbortSignal,
     { watch, onAnswer }: Hooks
@@ -336,7 +319,7 @@ export class StoreNodes {
     watch?.(ended)
     try {
       return await ended.run(({ signal }) =>
-        ask({ peerId, signal, [ON_ANSWER]: noteAnswer, [POLICY]: WORKING })
+        ask({ peerId, signal, onAnswer: noteAnswer, policy: WORKING_NODES })
       )
     } catch (error) {
       if (judge(error) === 'login') {
@@ -348,17 +331,6 @@ export class StoreNodes {
       ended.abort(outer.reason)
     }
   }
-}
-
-/** Counts an answer as progress of its request, and ends the same request at other nodes. */
-export function reportAnswer(request: Pick<NodeRequest, 'peerId' | typeof ON_ANSWER>): void {
-  request[ON_ANSWER]?.()
-}
-
-/** Says why no node could be asked. If all forbid it, that is the error. */
-function toError(failures: readonly PeerFailure[]): Error {
-  const refusal = failures.every(({ error }) => judge(error) === 'login') ? failures[0] : undefined
-  return refusal?.error ?? createOutageError(failures)
 }
 
 /** One failure for each node, although the store client may have tried twice. */

@@ -2,11 +2,11 @@ import type { SyncFilter } from './engine/sync-index.ts'
 import type { SyncLayout } from './engine/sync-session.ts'
 import type { RecentSessions } from './incoming-messages.ts'
 import type { LocalIndex } from './local-index.ts'
-import type { SyncComponents, SyncSettings } from './options.ts'
+import type { SyncParts, SyncSettings } from './options.ts'
 import type { Emit } from './progress.ts'
 
 /** The state shared by the parts of one {@link Sync}. */
-export interface SyncContext extends SyncComponents {
+export interface SyncContext extends SyncParts {
   readonly settings: SyncSettings
   readonly index: LocalIndex
   readonly sessions: RecentSessions

@@ -2,6 +2,7 @@ import { toMonotonic, wallNow } from '../../base/lib/async/clock.ts'
 import {
   assertKnownKeys,
   assertMethod,
+  assertNode,
   assertPositive,
   assertText,
   definedOnly
@@ -11,6 +12,7 @@ import { assertTopic } from '../../base/message/topics.ts'
 import type { ServicePeers, StreamHost } from '../../base/peers/service-peers.ts'
 import { MAX_TRANSFER_BYTES } from '../../base/wire/sync-transfer.ts'
 import { InvalidArgumentError } from '../../errors.ts'
+import type { StoreClient } from '../../store/store-client.ts'
 import type { StoreReader } from '../../store/store-reader.ts'
 import type { ArchiveKey } from '../archive/archive.ts'
 import type { Locks } from '../lib/locks.ts'
@@ -28,8 +30,11 @@ export interface SyncComponents {
    * The store client for fetching any missing messages that a peer does not transfer itself. If
    * omitted, those messages remain missing.
    */
-  readonly store?: Pick<StoreReader, 'lookup'> | undefined
+  readonly store?: StoreClient | undefined
 }
+
+/** {@link SyncComponents} with the internal interface of the client. */
+export type SyncParts = Omit<SyncComponents, 'store'> & { readonly store?: StoreReader | undefined }
 
 /** The part of a light node that sync uses. {@link LightNode} implements this interface. */
 export interface SyncNode {
@@ -39,9 +44,7 @@ export interface SyncNode {
    * The service nodes to sync with. Connections to them are opened as needed. If omitted, sync uses
    * the connected peers that support the protocol.
    */
-  readonly servicePeers?:
-    | (Pick<ServicePeers, 'candidates' | 'openStream'> & Partial<ServicePeers>)
-    | undefined
+  readonly servicePeers?: ServicePeers | undefined
   /**
    * Calls a listener when a peer connects or disconnects. If this method is omitted, reconnecting
    * does not trigger an immediate sync.
@@ -218,7 +221,10 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
 }
 
 /** @throws an {@link InvalidArgumentError} naming the component that is missing */
-export function assertComponents({ node, archive }: SyncComponents): void {
+export function assertComponents({ node, archive }: SyncParts): void {
   assertMethod('components.node.streamHost', node?.streamHost, 'handle', node)
+  if (node.servicePeers !== undefined) {
+    assertNode(node, 'components.node.servicePeers')
+  }
   assertMethod('components.archive', archive, 'walkKeys')
 }

@@ -52,7 +52,7 @@ export async function runSession(
   sessions.add(incoming)
   const trace = opened
     ? undefined
-    : context.node.servicePeers?.traceStream?.(peerId, RECONCILIATION_PROTOCOL)
+    : context.node.servicePeers?.traceStream(peerId, RECONCILIATION_PROTOCOL)
   trace?.start()
   try {
     return await withDeadline('sync', call, SESSION_TIMEOUT_MS, async ({ signal }) => {

@@ -75,7 +75,7 @@ export class Scheduler {
   async #findPeers(signal: AbortSignal): Promise<string[]> {
     const { node, settings } = this.#context
     if (listKnownPeers(node).size === 0) {
-      await node.servicePeers?.network?.(signal) // waits for the search for nodes
+      await node.servicePeers?.network(signal) // waits for the search for nodes
     }
     const peerIds = await findSyncPeers(node, settings.random)
     if (peerIds.length === 0) {

@@ -58,7 +58,7 @@ export class ClockCheck {
     if (report) {
       this.#clock.adopt(report.offsetMs)
     } else if (!isRight && log.ended.some(isStored)) {
-      this.#reports.forEach((_, peer) => peer.demote?.('lacking'))
+      this.#reports.forEach((_, peer) => peer.demote('lacking'))
     }
     this.#reports.clear()
     return isRight || Boolean(report)

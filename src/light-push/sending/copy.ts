@@ -36,7 +36,7 @@ export async function sendCopy(
   } finally {
     const message = findPublished()
     if (message !== undefined && wasUnresponsive && copy.aborted && !deadline.aborted) {
-      peer.recheck?.(() => probe(peer, message, context))
+      peer.recheck(() => probe(peer, message, context))
     }
     copy.close()
     copy.abort(null)
@@ -61,6 +61,6 @@ async function probe(
   )
   const version = findVersion(settings, response.protocol)
   if (version.decode(response.bytes, requestId, response.peerId).reason !== 'rate-limited') {
-    peer.pace?.report()
+    peer.pace.report()
   }
 }

@@ -29,8 +29,7 @@ export async function startInOrder(
   { contentTopic, draft, options, start }: WaitingPush
 ): Promise<PushResult> {
   const lines = LINES.get(settings.queue) ?? new Map<string, Semaphore>()
-  // A sender keeps its own order.
-  if (!isPromise(draft) && (!lines.has(contentTopic) || options.sender)) {
+  if (!isPromise(draft) && !lines.has(contentTopic)) {
     return await start(draft, options)
   }
   Promise.resolve(draft).catch(() => {}) // It is awaited in its turn.

@@ -1,7 +1,7 @@
 import { isNodeError } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
 import { takePlace } from '../../base/peers/limits/pace.ts'
-import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import { type ServicePeer } from '../../base/peers/service-peers.ts'
 import { createUnservedError, rankByShards, servesTopic } from '../../base/peers/shards.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { PushQueue } from '../queues/push-queue.ts'
@@ -54,7 +54,7 @@ export class Route {
     const ranked = rankByShards(
       peers,
       (peer) => Number(!others.includes(peer)),
-      (peer) => !peer.isFailing && (this.#queue.paceOf(peer).isLimited || !!peer.retryAfterMs)
+      ({ isFailing, pace }) => !isFailing && (pace.isLimited || pace.retryAfterMs > 0)
     ).sort((a, b) => this.#toCost(a, otherFailedAt) - this.#toCost(b, otherFailedAt))
     const isAsked = (peer: ServicePeer): boolean => this.#log.at(peer).length > 0
     let left = MAX_OTHERS - others.filter(isAsked).length
@@ -86,7 +86,7 @@ export class Route {
     const { ended } = this.#log
     const others = peers.filter((peer) => !this.#serves(peer))
     const findOther = (peerId: string): ServicePeer | undefined =>
-      others.find((peer) => hasId(peer, peerId))
+      others.find((peer) => peer.hasId(peerId))
     const atServers = toCause(ended.filter(({ peerId }) => !findOther(peerId)))
     const isStated = peers.some((peer) => peer.shards?.length && !others.includes(peer))
     const error = (isStated && atServers) || toCause(ended)
@@ -115,7 +115,7 @@ export class Route {
   #toCost(peer: ServicePeer, otherFailedAt = 0): number {
     const outcome = this.#queue.outcomes.get(this.#toKey(peer))
     if (typeof outcome === 'number') {
-      const isDueAgain = peer.isFailing === false || outcome < otherFailedAt
+      const isDueAgain = !peer.isFailing || outcome < otherFailedAt
       return isDueAgain && peer.shards?.length && this.#states(peer) ? COSTS.working : outcome
     }
     if (!this.#serves(peer)) {

@@ -2,19 +2,19 @@ import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
 import { isUnsupported } from '../../base/lib/verdict.ts'
 import { compareAnchors } from '../../base/message/anchor.ts'
-import { onConnect } from '../../base/peers/client-peers.ts'
+import { onConnect } from '../../base/peers/on-connect.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
-import { type MissingNode, POLICY } from '../../base/peers/read-policy.ts'
+import { type MissingNode, WORKING_NODES } from '../../base/peers/read-policy.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { isFinal } from '../follow/follow.ts'
 import type { Entry } from '../follow/ledger.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
-import type { StoreClient } from '../store-client.ts'
+import type { ClientReader } from '../store-client.ts'
 import type { ListPage, PagePlace } from './feed-list.ts'
 import type { FeedSettings } from './follow-list.ts'
 
 export interface PageRequest<T> extends FeedSettings<T> {
-  readonly store: StoreClient
+  readonly store: ClientReader
   readonly place: PagePlace
   /** True if it waits for a node for as long as that may still answer. Otherwise it takes the first answer. */
   readonly isPatient: boolean
@@ -71,8 +71,8 @@ async function askPage<T>(request: PageRequest<T>, missing: MissingNode[]): Prom
       }
     },
     timeoutMs: isPatient ? Infinity : undefined,
-    [POLICY]: {
-      ...(isPatient ? { needs: 'working' } : { isHasty: true }),
+    policy: {
+      ...(isPatient ? WORKING_NODES : { isHasty: true }),
       onMissing: (node) => missing.push(node),
       onPassed: (message) => entries.push(message)
     }
@@ -88,10 +88,10 @@ export function startsAfter({ older, messages }: DecodedPage, anchor: string | u
 }
 
 /** Waits before another attempt, but only until a further node is connected. */
-async function pause(store: StoreClient, failures: number, running: Deadline): Promise<void> {
+async function pause(store: ClientReader, failures: number, running: Deadline): Promise<void> {
   const { intervalMs: minBackoffMs, maxBackoffMs } = STORE_DEFAULTS
   const peers = store.servicePeers
-  const waiting = new Deadline([running, peers?.closing])
+  const waiting = new Deadline([running, peers.closing])
   const stopWatching = onConnect(peers, () => waiting.abort())
   await delay(backoffMs({ minBackoffMs, maxBackoffMs }, failures), waiting).catch(() => {})
   stopWatching()

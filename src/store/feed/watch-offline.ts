@@ -1,6 +1,6 @@
 import { isOffline, onOnline } from '../../base/lib/listeners.ts'
 import { OFFLINE } from '../../base/lib/offline.ts'
-import type { WatchedPeers } from '../../base/peers/client-peers.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { ConnectionError } from '../../errors.ts'
 
 /**
@@ -8,20 +8,19 @@ import { ConnectionError } from '../../errors.ts'
  * network, so a feed would otherwise learn of it only after their timeout.
  */
 export function watchOffline(
-  peers: WatchedPeers | undefined,
+  peers: ServicePeers,
   listener: (error: Error | undefined) => void,
   signal: AbortSignal
 ): void {
   let wasOffline = false
   const check = (): void => {
     // A node on the same machine works without a network.
-    if (wasOffline !== (peers?.isConnected === false && isOffline())) {
+    if (wasOffline !== (!peers.isConnected && isOffline())) {
       wasOffline = !wasOffline
       listener(wasOffline ? new ConnectionError(OFFLINE) : undefined)
     }
   }
-  const stop = peers?.onChange?.(check)
-  signal.addEventListener('abort', () => stop?.())
+  signal.addEventListener('abort', peers.onChange(check))
   globalThis.addEventListener?.('offline', check, { signal })
   onOnline(check, signal)
   check()

@@ -202,7 +202,7 @@ export class Comparison {
       state.askedAtMs = monotonicNow()
       for await (const page of requests.readAt(peer.peerId, 'list', part, range)) {
         if (state.askedAtMs < Infinity) {
-          state.answerMs = monotonicNow() - Math.max(state.askedAtMs, peer.reachedAtMs ?? 0)
+          state.answerMs = monotonicNow() - Math.max(state.askedAtMs, peer.reachedAtMs)
           state.askedAtMs = Infinity
         }
         state.isOld = requests.isOld(page)

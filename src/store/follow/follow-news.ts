@@ -3,6 +3,7 @@ import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { delay } from '../../base/lib/async/deadline.ts'
 import { isSame, toHex } from '../../base/lib/bytes.ts'
 import { isBytes } from '../../base/lib/checks.ts'
+import type { Internals } from '../../base/lib/own-client.ts'
 import { earlier } from '../../base/lib/ranges.ts'
 import { messageHash as hashOf, type StoredMessage } from '../../base/message/message.ts'
 import { type OwnPush } from '../../base/peers/own-pushes.ts'
@@ -19,25 +20,22 @@ const MAX_PUSHED = 1_000
 const MAX_PUSHED_BYTES = 5_000_000
 const RESUBSCRIBING = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
 
-/**
- * Notifies {@link StoreClient.follow} of new messages. `FilterClient` implements this interface.
- */
+/** A `FilterClient`, which notifies {@link StoreClient.follow} of new messages. */
 export interface FollowFilter {
-  /** Subscribes to live messages. See `FilterClient.subscribe`. */
+  readonly [Symbol.toStringTag]: 'FilterClient'
+  /** @internal */
+  readonly internals: Internals<Notifier>
+}
+
+/** The part of a filter client's internal interface that `follow` needs. */
+export interface Notifier {
   subscribe(
-    criteria: {
-      readonly contentTopics: readonly string[]
-      readonly pubsubTopic?: string | undefined
-    },
+    criteria: { readonly contentTopics: readonly string[]; readonly pubsubTopic?: string },
     onMessage: (message: StoredMessage) => void,
     options: { readonly signal: AbortSignal }
   ): Promise<{
-    readonly state: {
-      readonly missingTopics: readonly string[]
-    }
-    /** Calls the listener when `state` changes. */
+    readonly state: { readonly missingTopics: readonly string[] }
     onStateChange(listener: () => void): unknown
-    /** Ends the subscription. */
     close(): Promise<void>
   }>
 }
@@ -100,7 +98,7 @@ export class FollowNews {
     return this.#pushed.get(toHex(hash))?.message !== undefined
   }
 
-  /** A copy of the pushed message with this hash. Other listeners have got the same bytes, and an app's own filter may not check hashes. */
+  /** A copy of the pushed message with this hash. Other listeners have got the same bytes, and may have changed them. */
   find(hash: Uint8Array): StoredMessage | undefined {
     const message = this.#pushed.get(toHex(hash))?.message
     try {
@@ -131,8 +129,8 @@ export class FollowNews {
 
   /** Listens until the signal is aborted. An open subscription mends itself, so only the first success is needed. */
   async listen(
-    filter: FollowFilter,
-    topics: Parameters<FollowFilter['subscribe']>[0],
+    filter: Notifier,
+    topics: Parameters<Notifier['subscribe']>[0],
     listener: NewsListener,
     signal: AbortSignal
   ): Promise<void> {
@@ -171,8 +169,7 @@ export class FollowNews {
       return false
     }
     this.#forget(key)
-    // An app's own filter may announce a message without its content.
-    const size = payload?.length ?? Infinity
+    const size = payload?.length ?? Infinity // Our own push comes without its content.
     const isKept = this.#bytes + size <= MAX_PUSHED_BYTES
     const bytes = isKept ? size : 0
     this.#bytes += bytes

@@ -3,10 +3,9 @@ import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { earlier } from '../../base/lib/ranges.ts'
 import { isForbiddenSomewhere, isUnsupported } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
-import type { WatchedPeers } from '../../base/peers/client-peers.ts'
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { isWorking } from '../../base/peers/patience.ts'
-import { hasId, type ServicePeer, type ServicePeers } from '../../base/peers/service-peers.ts'
+import { type ServicePeer, type ServicePeers } from '../../base/peers/service-peers.ts'
 import { servesTopic } from '../../base/peers/shards.ts'
 import { isBehind } from '../merge/lag.ts'
 import type { Criteria } from '../model/criteria.ts'
@@ -131,8 +130,8 @@ export class FollowNodes {
 
   /** True for a node that the app has listed, even with `sameHistory`. */
   isListed(peer: ServicePeer): boolean {
-    const { peers = [] }: WatchedPeers = this.#init.servicePeers
-    const isOwn = peers.some(({ peerId, source }) => source === 'app' && hasId(peer, peerId))
+    const { peers } = this.#init.servicePeers
+    const isOwn = peers.some(({ peerId, source }) => source === 'app' && peer.hasId(peerId))
     return peer.listIndex !== undefined || isOwn
   }
 
@@ -198,7 +197,7 @@ export class FollowNodes {
     const { needed } = this
     for (const peer of this.#all) {
       const state = this.stateOf(peer)
-      const isAmong = (ids: readonly string[]): boolean => ids.some((id) => hasId(peer, id))
+      const isAmong = (ids: readonly string[]): boolean => ids.some((id) => peer.hasId(id))
       const isHeard = isAmong(heard) && this.#servesAll(peer)
       const hasMissed = isAmong(dropped) || (peer === turn && !isHeard)
       const from = state.from ?? whole?.from
@@ -235,14 +234,14 @@ export class FollowNodes {
   }
 
   doubtsOf(peer: ServicePeer): Doubt[] {
-    return this.#init.ledger.doubts.filter(({ peerId }) => peerId && hasId(peer, peerId))
+    return this.#init.ledger.doubts.filter(({ peerId }) => peerId && peer.hasId(peerId))
   }
 
   /** False while a node rests after a failure. */
   mayAsk(peer: ServicePeer): boolean {
     const { failures, endedAtMs, isHung } = this.stateOf(peer)
     if (isHung && peer.isUnresponsive) {
-      peer.recheck?.() // All readers share these probes.
+      peer.recheck() // All readers share these probes.
       return false
     }
     return failures === 0 || monotonicNow() >= endedAtMs + backoffMs(RETRYING, failures - 1)
@@ -272,7 +271,7 @@ export class FollowNodes {
       .flatMap((doubt) =>
         doubt.peerId ? doubt : needed.map(({ peerId }) => ({ ...doubt, peerId }))
       )
-      .filter(({ peerId = '' }) => usable.some((one) => hasId(one, peerId)))
+      .filter(({ peerId = '' }) => usable.some((one) => one.hasId(peerId)))
     const isMissing = (peer: ServicePeer): boolean =>
       isOverdue(this.stateOf(peer)) || this.doubtsOf(peer).some((doubt) => doubt.isMissing)
     ledger.isPartial = ledger.hasGap || (all.length > 1 && needed.some(isMissing))

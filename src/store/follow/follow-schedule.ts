@@ -7,7 +7,8 @@
 
 import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
-import { onConnect, type WatchedPeers } from '../../base/peers/client-peers.ts'
+import { onConnect } from '../../base/peers/on-connect.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import type { FollowNews, NewsListener } from './follow-news.ts'
 import type { Settled } from './follow-window.ts'
@@ -30,7 +31,7 @@ export type QueryKind = 'whole' | 'recent' | 'news'
 export interface ScheduleInit {
   /** Only if the app has chosen one. */
   readonly intervalMs?: number | undefined
-  readonly servicePeers: WatchedPeers
+  readonly servicePeers: ServicePeers
 }
 
 /** How long the settled part of a window need not be read. A small part gets no rest, whatever the interval. */

@@ -1,14 +1,12 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { assertTimeoutMs, type Caller, Deadline, delay } from '../../base/lib/async/deadline.ts'
-import { isPromise } from '../../base/lib/async/when-ready.ts'
-import { assertMethod } from '../../base/lib/checks.ts'
 import { report } from '../../base/lib/listeners.ts'
+import { internalsOf } from '../../base/lib/own-client.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import { onConnect } from '../../base/peers/client-peers.ts'
+import { onConnect } from '../../base/peers/on-connect.ts'
 import { type OwnPush, onOwnPush } from '../../base/peers/own-pushes.ts'
-import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { ProgressEvent } from '../../options.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -16,7 +14,7 @@ import type { Criteria } from '../model/criteria.ts'
 import type { StoreProgress } from '../model/page.ts'
 import type { Completeness } from '../model/protocol-version.ts'
 import { Comparison, MIN_GAP_MS } from './comparison.ts'
-import { type FollowFilter, FollowNews } from './follow-news.ts'
+import { type FollowFilter, FollowNews, type Notifier } from './follow-news.ts'
 import { FollowNodes } from './follow-nodes.ts'
 import { type Delivery, FollowReader } from './follow-reader.ts'
 import { FollowRequests, type FollowStore } from './follow-requests.ts'
@@ -47,10 +45,9 @@ export type FollowProgress =
 
 export interface FollowInit extends ScheduleInit {
   readonly store: FollowStore
-  readonly servicePeers: ServicePeers
   readonly criteria: Criteria
   readonly after?: FollowStart | null | undefined
-  readonly filter?: FollowFilter | undefined
+  readonly filter?: Notifier | undefined
   readonly peerId?: string | undefined
   /** The argument of `sources`. */
   readonly count?: number | undefined
@@ -59,8 +56,6 @@ export interface FollowInit extends ScheduleInit {
   readonly now: () => number
   /** End the call with their reason. */
   readonly callers: readonly Caller[]
-  /** See {@link ServicePeers.closing}. */
-  readonly closing: AbortSignal | undefined
   readonly onProgress?: ((event: FollowProgress) => void) | undefined
 }
 
@@ -72,7 +67,6 @@ export interface FollowInit extends ScheduleInit {
 export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   const {
     criteria,
-    filter,
     intervalMs = STORE_DEFAULTS.intervalMs,
     overlapMs = STORE_DEFAULTS.overlapMs
   } = init
@@ -81,38 +75,29 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   if (overlapMs === Infinity) {
     throw new InvalidArgumentError('overlapMs', 'must be finite')
   }
-  assertCanFollow(criteria, filter)
   const start = new StartingPoint(init.after, criteria, init.now)
   init.store.download(criteria, {}) // validates the other arguments
   return run(init, start)
 }
 
 /**
+ * Returns the internal interface of the `filter` option.
+ *
  * @throws an {@link InvalidArgumentError} if the criteria or the filter do not suit a call that
  * waits for new messages
  */
-export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undefined): void {
+export function toNotifier(
+  criteria: Criteria,
+  filter: FollowFilter | undefined
+): Notifier | undefined {
   if (criteria.timeEnd !== undefined) {
     throw new InvalidArgumentError('criteria.timeEnd', 'cannot be used with follow() or a feed')
   }
-  if (filter !== undefined) {
-    if ('servicePeers' in Object(filter) && !('subscribe' in filter)) {
-      throw new InvalidArgumentError(
-        'filter',
-        'must be a FilterClient, not a light node; use new FilterClient(node)'
-      )
-    }
-    if (typeof filter?.subscribe !== 'function' && !isPromise(filter)) {
-      throw new InvalidArgumentError(
-        'filter',
-        'must be a FilterClient, which receives live messages; pass new FilterClient(node)'
-      )
-    }
-    assertMethod('filter', filter, 'subscribe')
-    if (criteria.contentTopics === undefined) {
-      throw new InvalidArgumentError('filter', 'can only be used with criteria.contentTopics')
-    }
+  const notifier = filter === undefined ? filter : internalsOf('filter', filter, 'FilterClient')
+  if (notifier !== undefined && criteria.contentTopics === undefined) {
+    throw new InvalidArgumentError('filter', 'can only be used with criteria.contentTopics')
   }
+  return notifier
 }
 
 /**
@@ -131,7 +116,7 @@ async function* run(init: FollowInit, start: StartingPoint): Delivery {
   const { ledger, feed } = start
   const call = new Deadline(init.callers)
   // It only ends the pauses and the subscription. After `close()`, the next query throws.
-  const ended = new Deadline([call, init.closing])
+  const ended = new Deadline([call, servicePeers.closing])
   const window = new FollowWindow(start.time, overlapMs, now, ledger)
   const news = new FollowNews(window)
   const schedule = new FollowSchedule(init, news, ended)

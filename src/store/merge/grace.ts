@@ -28,7 +28,7 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
   const { init } = sources
   if (isBrief(init)) {
     const lag = lagOf(peer)
-    lag.isStuck &&= peer.isDownloading === true
+    lag.isStuck &&= peer.isDownloading
     const isStuck = lag.isStuck && isOccupied(peer, init)
     return lag.ms >= GRACE_MS || isStuck || isTooBusy(peer, init)
   }
@@ -62,7 +62,7 @@ async function wait(
       const silentMs = measureSilence(source, usualMs, init)
       // The time on a slow link is not the node's.
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
-      const isSending = isSuspect && source.peer.mayBeSending?.(source.askedAtMs)
+      const isSending = isSuspect && source.peer.mayBeSending(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
       watch.wasOver =
@@ -98,7 +98,7 @@ function review({ all, init }: SourceSet): void {
     } else if (silentMs > lag.ms) {
       lag.ms = silentMs
     }
-    const mayProbe = !peer.isDownloading && (!peer.pace?.isLimited || peer.pace.keepsRefusing)
+    const mayProbe = !peer.isDownloading && (!peer.pace.isLimited || peer.pace.keepsRefusing)
     if ((hasFailed || silentMs >= BRIEF_MS) && mayProbe) {
       lag.probe(usualMs).catch(() => {})
     }
@@ -125,8 +125,8 @@ function findUsualMs(answered: readonly Source[]): number {
 /** True if a node says "too many requests" more than this call puts up with, and another node is better off. */
 function isTooBusy(peer: ServicePeer, init: FailuresInit): boolean {
   const isBusy = isBrief(init)
-    ? Number(peer.retryAfterMs) > 0
-    : peer.pace?.keepsRefusing === true && init.timeoutMs === undefined
+    ? peer.pace.retryAfterMs > 0
+    : peer.pace.keepsRefusing && init.timeoutMs === undefined
   return isBusy && !inListedOrder(candidatesOf(init)).every(isBehind)
 }
 
@@ -137,13 +137,13 @@ function measureSilence(
   init: FailuresInit
 ): number {
   const { deadline } = running
-  if (Number(peer.retryAfterMs) > 0 || peer.pace?.isWorkingOff) {
+  if (peer.pace.retryAfterMs > 0 || peer.pace.isWorkingOff) {
     deadline.allow()
   }
   // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing.
   const movedAtMs =
     peer.isRedialing || isTooBusy(peer, init) ? -Infinity : deadline.movedAtMs(Infinity)
-  return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs, peer.reachedAtMs ?? -Infinity)
+  return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs, peer.reachedAtMs)
 }
 
 /** Returns how long a node may be silent in all. The call keeps enough of its `timeoutMs` to go on without the node. */

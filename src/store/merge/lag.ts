@@ -69,13 +69,13 @@ export class Lag {
     this.#probeAtMs = Infinity
     this.#dueAtMs = askedAtMs + usualMs
     try {
-      await this.#peer.probe?.()
-      const sinceDialMs = monotonicNow() - (this.#peer.reachedAtMs ?? -Infinity)
+      await this.#peer.probe()
+      const sinceDialMs = monotonicNow() - this.#peer.reachedAtMs
       this.ms = Math.min(now() - this.#dueAtMs, sinceDialMs)
     } catch (error) {
       this.fail(error as Error)
       if (judge(error) === 'later') {
-        this.#peer.demote?.('silent')
+        this.#peer.demote('silent')
       }
     }
     this.#dueAtMs = Infinity
@@ -93,7 +93,7 @@ export function lagOf(peer: ServicePeer): Lag {
 
 /** True if a node is late, or has lately refused requests as too many. */
 export function isBehind(peer: ServicePeer): boolean {
-  return lagOf(peer).ms >= GRACE_MS || peer.pace?.isLimited === true
+  return lagOf(peer).ms >= GRACE_MS || peer.pace.isLimited
 }
 
 /** True for a call that can show doubt. */
@@ -106,5 +106,5 @@ export function isBrief({ policy }: RequestContext): boolean {
  * which share one node on purpose.
  */
 export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
-  return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading === true
+  return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading
 }

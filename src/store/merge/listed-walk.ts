@@ -3,7 +3,6 @@
 import { Deadline, withDeadline } from '../../base/lib/async/deadline.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
-import type { ManagedServicePeers } from '../../base/peers/service-peers.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { toSubQueries } from '../model/criteria.ts'
 import type { MessagePage } from '../model/page.ts'
@@ -36,16 +35,15 @@ export async function connectListed(
   signal: AbortSignal | undefined
 ): Promise<NetworkConfig> {
   const { servicePeers, protocols, timeoutMs } = init
-  const managed: Partial<ManagedServicePeers> = servicePeers
   for (const peer of inListedOrder(candidatesOf(init)).slice(0, MERGED_NODES)) {
-    if ((!managed.isConnected || peer.shards === undefined) && !isBehind(peer)) {
-      managed.dial?.(peer.peerId, new Deadline().signal).catch(() => {})
+    if ((!servicePeers.isConnected || peer.shards === undefined) && !isBehind(peer)) {
+      servicePeers.dial(peer.peerId, new Deadline().signal).catch(() => {})
     }
   }
   const limit = { signal, timeoutMs }
   return await withDeadline('query', limit, STORE_DEFAULTS.timeoutMs, async (step) => {
     const network = await servicePeers.network(step.signal)
-    await servicePeers.waitForConnection?.(step.signal, toProtocolIds(protocols))
+    await servicePeers.waitForConnection(step.signal, toProtocolIds(protocols))
     return network
   })
 }

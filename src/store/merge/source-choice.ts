@@ -3,7 +3,7 @@ import type { NetworkConfig } from '../../base/message/topics.ts'
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { MissingNode } from '../../base/peers/read-policy.ts'
-import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import { type ServicePeer } from '../../base/peers/service-peers.ts'
 import { findUnserved, type Routed, servesTopic, toStatedTopics } from '../../base/peers/shards.ts'
 import { candidatesOf, toProtocolIds } from '../session/session.ts'
 import { hasTopics, selectServers, splitByShard } from '../session/shards.ts'
@@ -46,7 +46,7 @@ export abstract class SourceChoice {
   /** The listed nodes that belong to the history, but were dropped. */
   get missing(): MissingNode[] {
     return this.all.flatMap(({ peer, failure }) =>
-      failure && this.#findListed(MERGED_NODES).some(({ peerId }) => hasId(peer, peerId))
+      failure && this.#findListed(MERGED_NODES).some(({ peerId }) => peer.hasId(peerId))
         ? {
             peerId: peer.peerId,
             listIndex: Number(peer.listIndex),
@@ -80,7 +80,7 @@ export abstract class SourceChoice {
   }
 
   protected find(peer: ServicePeer): Source | undefined {
-    return this.all.find(({ peerId }) => hasId(peer, peerId))
+    return this.all.find(({ peerId }) => peer.hasId(peerId))
   }
 
   /** Yields the first listed nodes of each shard, and further ones until there are enough. Add each to `all` before asking for the next. */
@@ -147,7 +147,7 @@ export abstract class SourceChoice {
   /** True if a node needs to send only hashes, because another one sends the messages. */
   #mayList(peer: ServicePeer): boolean {
     const listing = toProtocolIds(this.init.protocols.filter(({ looksUpHashes }) => looksUpHashes))
-    const canList = listing.length > 0 && peer.mayOffer?.(listing) !== false
+    const canList = listing.length > 0 && peer.mayOffer(listing)
     return this.init.includeData && canList && this.live.some(({ role }) => role !== 'lists')
   }
 }

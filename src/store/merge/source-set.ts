@@ -146,7 +146,7 @@ export class SourceSet extends SourceChoice {
       live.length < MAX_HEDGED_NODES && (mode !== 'all' || !live.some(({ page }) => page))
     const patienceMs = mode !== 'all' && live.length === 1 ? GRACE_MS : undefined
     const mayGiveUp = (): boolean =>
-      !live.some(({ peer, askedAtMs }) => peer.mayBeSending?.(askedAtMs))
+      !live.some(({ peer, askedAtMs }) => peer.mayBeSending(askedAtMs))
     const options = { patienceMs, mayGiveUp, signal: waiting.signal }
     const adding = mayAdd ? [untilOverdue(waiting, options).then(() => this.#add(true))] : []
     const arrivals = live.flatMap(({ arrival }) => arrival ?? [])
@@ -170,7 +170,7 @@ export class SourceSet extends SourceChoice {
         this.init = { ...this.init, includeData: true, protocols: this.init.messageProtocols }
         this.live.forEach((one) => this.#open(one.peer, 'sends'))
       } else {
-        reportFault(this.init, source, error)
+        reportFault(this.init, source.peer, error)
         this.#drop(source, error)
       }
     }

@@ -3,7 +3,7 @@ import type { HedgedAttempt } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isNodeError, isRateLimit } from '../../base/lib/verdict.ts'
 import { createOutageError, explainFailure } from '../../base/peers/outage.ts'
-import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import { type ServicePeer } from '../../base/peers/service-peers.ts'
 import {
   ConnectionError,
   hasErrorCode,
@@ -55,7 +55,7 @@ export class Failures {
     const failure = { peerId: peer.peerId, error }
     this.all = [...this.all, failure]
     if (isRateLimit(error)) {
-      this.#pauseMs = Math.min(this.#pauseMs, this.#init.paceOf(peer).retryAfterMs)
+      this.#pauseMs = Math.min(this.#pauseMs, peer.pace.retryAfterMs)
     } else {
       this.#answers?.forget(peer.peerId) // They may be wrong, or their cursors no longer valid.
     }
@@ -74,8 +74,8 @@ export class Failures {
   }
 
   /** The errors of one node. */
-  of(peer: ServicePeer): readonly Error[] {
-    return this.all.filter(({ peerId }) => hasId(peer, peerId)).map(({ error }) => error)
+  of(peer: Pick<ServicePeer, 'hasId'>): readonly Error[] {
+    return this.all.filter(({ peerId }) => peer.hasId(peerId)).map(({ error }) => error)
   }
 
   /** True if the node failed exactly once, with an error that passes the test. */
@@ -85,7 +85,7 @@ export class Failures {
   }
 
   /** True if the node failed in a way that invalidates its cursor. */
-  isCursorLost(peer: ServicePeer): boolean {
+  isCursorLost(peer: Pick<ServicePeer, 'hasId'>): boolean {
     return this.of(peer).some((error) => !isTransient(error) && !isRateLimit(error))
   }
 
@@ -130,7 +130,7 @@ export function reportFault(
   error: Error
 ): void {
   if (!isTransient(error)) {
-    servicePeers.reportResult?.(peer, toProtocolIds(protocols), error)
+    servicePeers.reportResult(peer, toProtocolIds(protocols), error)
   }
 }
 
@@ -170,7 +170,7 @@ export function chooseNode(
   { node, last }: WalkPosition,
   failures: Failures
 ): Choice {
-  const usable = candidates.filter((peer) => peerId === undefined || hasId(peer, peerId))
+  const usable = candidates.filter((peer) => peerId === undefined || peer.hasId(peerId))
   if (usable.length === 0 && peerId !== undefined) {
     const error = new ConnectionError('this peer is not one of the service nodes')
     throw new NoUsablePeerError([{ peerId, error }])

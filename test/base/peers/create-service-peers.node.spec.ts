@@ -7,8 +7,10 @@ import { lpStream } from '@libp2p/utils'
 import { webSockets } from '@libp2p/websockets'
 import { expect } from 'chai'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
-import { createServicePeers, LightPushClient, type ServicePeer, StoreClient } from 'waku-light'
+import { createServicePeers, LightPushClient, StoreClient } from 'waku-light'
 import { RemoteStatusError } from 'waku-light/errors'
+import type { ServicePeer } from 'waku-light/internal'
+import { createPeer } from '../../helpers/fake-peers.ts'
 import { isLong } from '../../helpers/property.ts'
 import { caught, countedSignal } from '../../node/helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode } from '../../node/helpers/light-node.ts'
@@ -144,8 +146,8 @@ describe('createServicePeers', () => {
     const [peer] = node.servicePeers.candidates() as [ServicePeer]
     const opening = new AbortController()
     const open = (protocol: string) =>
-      node.servicePeers.openStream?.(peer, [protocol], opening.signal)
-    const frames = lpStream((await open(ECHO_PROTOCOL)) as Stream)
+      node.servicePeers.openStream(peer.peerId, protocol, opening.signal)
+    const frames = lpStream(await open(ECHO_PROTOCOL))
     opening.abort()
     await frames.write(BODY)
     expect((await frames.read()).subarray()).to.deep.equal(BODY)
@@ -159,7 +161,7 @@ describe('createServicePeers', () => {
     })
     const { signal } = new AbortController()
     const open = (peerId: string, protocol: string): Promise<unknown> =>
-      caught(node.servicePeers.openStream?.({ peerId }, [protocol], signal) as Promise<Stream>)
+      caught(node.servicePeers.openStream(peerId, protocol, signal))
     expect(await open(service.peerId, '/other/1')).to.include({ code: 'ERR_UNSUPPORTED' })
     expect(await open('nobody', ECHO_PROTOCOL)).to.include({ code: 'ERR_CONNECTION' })
     expect(await open(other.peerId, ECHO_PROTOCOL)).to.include({ code: 'ERR_CLUSTER_MISMATCH' })
@@ -197,15 +199,15 @@ describe('createServicePeers', () => {
 
     const refused = (statusCode: number): RemoteStatusError =>
       new RemoteStatusError({ statusCode, statusDesc: '', requestId: '', peerId: good.peerId })
-    servicePeers.reportResult?.(good, echoes, refused(429))
+    servicePeers.reportResult(createPeer(good), echoes, refused(429))
     expect(order(echoes)).to.deep.equal([flaky.peerId, PEER_ID, good.peerId, skipped])
     expect(order(['/other/1'])[1]).to.equal(good.peerId)
-    servicePeers.reportResult?.(good, echoes)
-    servicePeers.reportResult?.(flaky, echoes)
-    servicePeers.reportResult?.(good, echoes, refused(503))
+    servicePeers.reportResult(createPeer(good), echoes)
+    servicePeers.reportResult(createPeer(flaky), echoes)
+    servicePeers.reportResult(createPeer(good), echoes, refused(503))
     expect(order(echoes)).to.deep.equal([flaky.peerId, good.peerId, PEER_ID, skipped])
-    servicePeers.reportResult?.(good, echoes)
-    servicePeers.reportResult?.(flaky, echoes) // reported last, because scores decay with every millisecond
+    servicePeers.reportResult(createPeer(good), echoes)
+    servicePeers.reportResult(createPeer(flaky), echoes) // reported last, because scores decay with every millisecond
     const aborting = new AbortController()
     behave = () => aborting.abort()
     await caught(askEcho({ servicePeers }, { peerId: flaky.peerId, signal: aborting.signal }))
@@ -223,7 +225,7 @@ describe('createServicePeers', () => {
     const order = (protocols: string[]): string[] =>
       servicePeers.candidates(protocols).map(({ peerId }) => peerId)
     await new Promise<void>((resolve) => {
-      servicePeers.onChange(() => servicePeers.services !== undefined && resolve())
+      servicePeers.onChange(() => servicePeers.peers.some(({ services }) => services) && resolve())
       askEcho({ servicePeers }, { peerId: lacking.peerId }).catch(() => undefined)
     })
     expect(order([ECHO_PROTOCOL])).to.deep.equal([PEER_ID, other.peerId, lacking.peerId])

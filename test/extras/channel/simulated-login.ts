@@ -220,7 +220,7 @@ export class App {
         await inner.close()
       }
     }
-    Object.assign(inner.servicePeers, { pushHost: { open: async () => true, offerStream() {} } })
+    inner.servicePeers.pushHost.onConnectionChange = node.onConnectionChange
     inner.onConnectionChange((change) => connections.emit(change))
     this.#outages.add(() =>
       tab.queue(() => {

@@ -2,7 +2,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { streamPair } from '@libp2p/utils'
 import { ConnectionError } from 'waku-light/errors'
 import { messageHash, toHex, toPubsubTopic, type WakuMessage } from 'waku-light/message'
-import type { ConnectionChange, LightNode } from 'waku-light/node'
+import type { LightNode } from 'waku-light/node'
 import {
   decodeFilterSubscribeRequest,
   decodeLightPushRequest,
@@ -16,7 +16,6 @@ import {
   LIGHT_PUSH_3_PROTOCOL,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
-import { Listeners } from '../../../src/base/lib/listeners.ts'
 import type { Random } from '../../fuzz/random.ts'
 import { Archive } from '../../helpers/archive.ts'
 import type { FakeClock } from '../../helpers/fake-clock.ts'
@@ -243,8 +242,7 @@ export class Network {
 export class Link {
   readonly #tab: Tab
   readonly #streams = new Map<ServiceNode, Promise<Stream>>()
-  readonly #filterHost: LightNode['filterHost'] = {}
-  readonly #listeners = new Listeners<ConnectionChange>()
+  #peers: FakePeers | undefined
   #isClosed = false
 
   constructor(tab: Tab) {
@@ -276,13 +274,13 @@ export class Link {
         })
       )
     )
+    link.#peers = peers
     return {
       servicePeers: peers,
-      filterHost: link.#filterHost,
       state: { status: 'ready', services: [] },
       reconnect() {},
       onStateChange: () => () => {},
-      onConnectionChange: (listener) => link.#listeners.add(listener),
+      onConnectionChange: (listener) => peers.connectionChanges.add(listener),
       close: async () => {
         link.#isClosed = true
       }
@@ -290,7 +288,7 @@ export class Link {
   }
 
   disconnect({ peerId }: ServiceNode): void {
-    this.#tab.queue(() => this.#listeners.emit({ peerId, connected: false }))
+    this.#tab.queue(() => this.#peers?.connectionChanges.emit({ peerId, connected: false }))
   }
 
   /** Pushes a frame. All frames from one node share a stream. */
@@ -309,7 +307,7 @@ export class Link {
     const open = async (): Promise<Stream> => {
       const [ours, theirs] = await streamPair({ protocol: FILTER_PUSH_PROTOCOL })
       const connection = { remotePeer: { toString: () => node.peerId } } as unknown as Connection
-      this.#filterHost.receiver?.receive(ours, connection)
+      this.#peers?.pushHost.receiver?.receive(ours, connection)
       return theirs
     }
     const stream = this.#streams.get(node) ?? open()

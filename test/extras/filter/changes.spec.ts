@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { fromMilliseconds } from '../../../src/base/lib/time.ts'
 import { confirm } from '../../../src/extras/filter/confirm.ts'
+import type { Subscription } from '../../../src/extras/filter/subscription.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { FilterWorld, START_MS } from './scripted-nodes.ts'
 
@@ -28,7 +29,7 @@ describe('a filter subscription', () => {
       await world.clock.pass(200_000)
       expect(subscription.state.peerIds).to.deep.equal([])
       world.nodes.find((node) => node.peerId === peerId)!.refuse = () => undefined
-      world.connectionListeners.forEach((listener) => listener({ peerId, connected: true }))
+      world.peers.connectionChanges.emit({ peerId, connected: true })
       await world.clock.pass(0)
       expect(subscription.state.peerIds).to.deep.equal([peerId])
       await subscription.close()
@@ -40,10 +41,10 @@ describe('a filter subscription', () => {
       it(`is also made at once at a node that connects ${order} its own has gone, until that one ${isBack ? 'is back' : 'fails'}`, async () => {
         const world = new FilterWorld('new', 'unused', 'old')
         const connectedPeers = ['old']
-        Object.assign(world.components, { connectedPeers })
+        Object.assign(world.peers.pushHost, { connectedPeers })
         const connect = (peerId: string) => {
           connectedPeers.push(peerId)
-          world.connectionListeners.forEach((listener) => listener({ peerId, connected: true }))
+          world.peers.connectionChanges.emit({ peerId, connected: true })
         }
         const steps = [() => connect('new'), () => world.disconnect(connectedPeers.shift()!)]
         const client = world.createClient()
@@ -78,7 +79,7 @@ describe('a filter subscription', () => {
     world.disconnect('a')
     const second = client.subscribe(criteria, ignore, { redundancy: 1 })
     const peerIds = Promise.all([
-      confirm(subscription, () => 1).then(() => subscription.state.peerIds),
+      confirm(subscription as Subscription, () => 1).then(() => subscription.state.peerIds),
       second.then(({ state }) => state.peerIds)
     ])
     await world.clock.pass(2_000)
@@ -93,7 +94,7 @@ describe('a filter subscription', () => {
     const subscription = await world.createClient().subscribe(criteria, ignore)
     await world.clock.pass(0)
     world.disconnect('b')
-    const confirming = confirm(subscription, () => 2)
+    const confirming = confirm(subscription as Subscription, () => 2)
     const waiting = world.clock.pass(2_000).then(() => 'waiting')
     expect(await Promise.race([confirming, waiting])).to.equal(true)
     await waiting

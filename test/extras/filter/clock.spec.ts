@@ -13,7 +13,7 @@ describe('FilterClient, on the clocks of the device', () => {
   })
   afterEach(() => world.clock.uninstall())
 
-  const subscribe = () => new FilterClient(world.components).subscribe(criteria, () => {})
+  const subscribe = () => new FilterClient(world.peers).subscribe(criteria, () => {})
 
   for (const stepMs of [-3_600_000, 3_600_000]) {
     it(`subscribes again after a reconnect, although the clock was set by ${stepMs} ms`, async () => {

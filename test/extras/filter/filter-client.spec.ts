@@ -366,9 +366,9 @@ describe('FilterClient, with scripted nodes', () => {
       await closing
       expect(second.state.peerIds).to.deep.equal(['a'])
       expect(world.nodes[0]?.topics.size).to.equal(1)
-      expect(world.connectionListeners.size).to.equal(1)
+      expect(world.peers.connectionChanges.size).to.equal(1)
       await second.close()
-      expect(world.connectionListeners.size).to.equal(0)
+      expect(world.peers.connectionChanges.size).to.equal(0)
       expect(world.clock.timers).to.equal(0)
     })
   })
@@ -493,7 +493,7 @@ describe('FilterClient, with scripted nodes', () => {
       expect(error).to.have.property('code', 'ERR_NO_USABLE_PEER')
       expect(error).to.have.property('failures').with.length(2)
       await world.clock.pass(0)
-      expect(world.clock.timers + world.connectionListeners.size).to.equal(0)
+      expect(world.clock.timers + world.peers.connectionChanges.size).to.equal(0)
     })
 
     it('rejects at once when it is aborted, also if the node is silent', async () => {
@@ -525,7 +525,7 @@ describe('FilterClient, with scripted nodes', () => {
       )
       expect(partial.state).to.deep.equal({ peerIds: ['a'], missingTopics: [second] })
       await Promise.all([held.close(), partial.close()])
-      expect(world.connectionListeners.size).to.equal(0)
+      expect(world.peers.connectionChanges.size).to.equal(0)
     })
 
     it('ends when the light node is closed', async () => {
@@ -539,7 +539,7 @@ describe('FilterClient, with scripted nodes', () => {
       world.disconnect('a')
       await world.clock.pass(1_000)
       expect(subscription.state).to.deep.equal({ peerIds: [], missingTopics: [TOPIC] })
-      expect(world.clock.timers + world.connectionListeners.size).to.equal(0)
+      expect(world.clock.timers + world.peers.connectionChanges.size).to.equal(0)
       expect(await failure(() => client.subscribe(ON_SHARD_0, ignore))).to.have.property(
         'code',
         'ERR_CLOSED'

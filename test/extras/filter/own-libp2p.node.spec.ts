@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
-import { createServicePeers, type FilterHost, LightPushClient } from 'waku-light'
+import { createServicePeers, LightPushClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
 import { FILTER_PUSH_PROTOCOL } from 'waku-light/wire'
 import { Resources } from '../../../service-node/test/helpers/resources.ts'
@@ -67,7 +67,7 @@ describe("filter on an app's own libp2p", () => {
     const filter = new FilterClient({ servicePeers })
     await push()
     const first = await subscribe(filter)
-    await subscribe(new FilterClient({ servicePeers, streamHost: libp2p, filterHost: {} }))
+    await subscribe(new FilterClient({ servicePeers }))
     await expectDeliveries(2)
     expect(listed).to.deep.equal([true])
     await first.close()
@@ -97,15 +97,9 @@ describe("filter on an app's own libp2p", () => {
     expect(notes().join()).not.to.include('node fails')
   })
 
-  it("leaves the app's own handler alone, and refuses if that passes nothing on", async () => {
-    const { libp2p, servicePeers, subscribe, expectDeliveries } = await start()
-    const filterHost: FilterHost = {}
-    const filter = new FilterClient({ servicePeers, filterHost })
-    await libp2p.handle(FILTER_PUSH_PROTOCOL, (...incoming) =>
-      filterHost.receiver?.receive(...incoming)
-    )
-    await subscribe(filter)
-    await expectDeliveries(1)
+  it("leaves the app's own handler alone, and refuses to subscribe", async () => {
+    const { libp2p, servicePeers, subscribe } = await start()
+    await libp2p.handle(FILTER_PUSH_PROTOCOL, () => {})
     expect(await caught(subscribe(new FilterClient({ servicePeers })))).to.include({
       code: 'ERR_UNSUPPORTED'
     })

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { createOutbox, indexedDbStorage, type Outbox } from 'waku-light/outbox'
 import { failureOf } from '../../helpers/collect.ts'
+import { scriptLightPush } from '../../helpers/scripted-clients.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { describeStorage, draft } from './storages.ts'
 import { type LightPush, text } from './world.ts'
@@ -26,6 +27,7 @@ function remove(name: string): Promise<void> {
 /** Publishes every message, unless it is offline. */
 class Pushes implements LightPush {
   readonly texts: string[] = []
+  readonly client = scriptLightPush(this)
   isOffline = false
 
   readonly push: LightPush['push'] = async (message, options) => {
@@ -130,7 +132,10 @@ describe('indexedDbStorage in a browser', () => {
 
   it('learns what another tab has done before it noticed the loss of its lock', async () => {
     const storage = indexedDbStorage(newName())
-    const outbox = await createOutbox({ lightPush: { push: () => new Promise(() => {}) }, storage })
+    const outbox = await createOutbox({
+      lightPush: scriptLightPush({ push: () => new Promise(() => {}) }),
+      storage
+    })
     const entry = await outbox.enqueue(text('x'))
     await waitFor('the outbox has its lock', async () => {
       const { held = [] } = await navigator.locks.query()
@@ -162,7 +167,10 @@ describe('indexedDbStorage in a browser', () => {
     }
     const lightPush = new Pushes()
     await navigator.locks.request(`waku-light/outbox/indexed-db/${name}`, async () => {
-      const outbox = await createOutbox({ lightPush, storage: indexedDbStorage(name) })
+      const outbox = await createOutbox({
+        lightPush: lightPush.client,
+        storage: indexedDbStorage(name)
+      })
       await outbox.enqueue(text('new'), { key: 'a' })
       await waitFor('both messages', () => lightPush.texts.length === 2)
       await outbox.close()
@@ -178,7 +186,7 @@ describe('indexedDbStorage in a browser', () => {
     try {
       const storage = indexedDbStorage(newName())
       const error = await failureOf('ERR_STORAGE', () =>
-        createOutbox({ lightPush: new Pushes(), storage })
+        createOutbox({ lightPush: new Pushes().client, storage })
       )
       expect(error.reason).to.equal('unavailable')
     } finally {
@@ -200,7 +208,7 @@ describe('indexedDbStorage in a browser', () => {
     expect(await failureOf('ERR_STORAGE', () => storage.entries())).to.include({
       reason: 'newer-schema'
     })
-    await failureOf('ERR_STORAGE', () => createOutbox({ lightPush: new Pushes(), storage }))
+    await failureOf('ERR_STORAGE', () => createOutbox({ lightPush: new Pushes().client, storage }))
   })
 })
 
@@ -212,8 +220,14 @@ describe('createOutbox in a browser', () => {
   it('sends from one of two tabs, and from the other one when the first closes', async () => {
     const name = newName()
     const lightPush = [new Pushes(), new Pushes()] as const
-    const one = await createOutbox({ lightPush: lightPush[0], storage: indexedDbStorage(name) })
-    const two = await createOutbox({ lightPush: lightPush[1], storage: indexedDbStorage(name) })
+    const one = await createOutbox({
+      lightPush: lightPush[0].client,
+      storage: indexedDbStorage(name)
+    })
+    const two = await createOutbox({
+      lightPush: lightPush[1].client,
+      storage: indexedDbStorage(name)
+    })
     const a = await two.enqueue(text('a'))
     await Promise.all([finished(one, a.id), finished(two, a.id)])
     expect(lightPush[0].texts).to.deep.equal(['a'])
@@ -230,7 +244,7 @@ describe('createOutbox in a browser', () => {
     const name = newName()
     const lightPush = new Pushes()
     const mount = (): Promise<Outbox> =>
-      createOutbox({ lightPush, storage: indexedDbStorage(name) })
+      createOutbox({ lightPush: lightPush.client, storage: indexedDbStorage(name) })
     const first = mount()
     const unmounted = first.then((outbox) => outbox.close())
     const outbox = await mount()
@@ -246,10 +260,16 @@ describe('createOutbox in a browser', () => {
     const lightPush = new Pushes()
     lightPush.isOffline = true
     const options = { minBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 }
-    const before = await createOutbox({ lightPush, storage: indexedDbStorage(name) }, options)
+    const before = await createOutbox(
+      { lightPush: lightPush.client, storage: indexedDbStorage(name) },
+      options
+    )
     const entry = await before.enqueue(text('a'), { id: 'mine' })
     await before.close()
-    const outbox = await createOutbox({ lightPush, storage: indexedDbStorage(name) }, options)
+    const outbox = await createOutbox(
+      { lightPush: lightPush.client, storage: indexedDbStorage(name) },
+      options
+    )
     expect(outbox.list().map(({ id, seq }) => [id, seq])).to.deep.equal([['mine', entry.seq]])
     await changed(outbox, 'mine', 'not-sent')
     lightPush.isOffline = false
@@ -264,7 +284,10 @@ describe('createOutbox in a browser', () => {
     const name = newName()
     const lightPush = new Pushes()
     const options = { minBackoffMs: 1 }
-    const outbox = await createOutbox({ lightPush, storage: indexedDbStorage(name) }, options)
+    const outbox = await createOutbox(
+      { lightPush: lightPush.client, storage: indexedDbStorage(name) },
+      options
+    )
     await finished(outbox, (await outbox.enqueue(text('a'))).id)
     const { promise, resolve } = Promise.withResolvers<void>()
     const { thief } = await stealLock(name, promise)
@@ -289,7 +312,7 @@ describe('createOutbox in a browser', () => {
       await stolen
       return result
     }
-    const outbox = await createOutbox({ lightPush, storage: { ...storage, put } })
+    const outbox = await createOutbox({ lightPush: lightPush.client, storage: { ...storage, put } })
     const { id } = await outbox.enqueue(text('a'))
     await finished(outbox, id)
     expect([lightPush.texts, outbox.get(id)?.attempts]).to.deep.equal([['a'], 2])

@@ -7,6 +7,7 @@ import { createOutbox } from 'waku-light/outbox'
 import { decodeLightPushRequest, decodeWakuMessage } from 'waku-light/wire'
 import { FakePeers } from '../../helpers/fake-peers.ts'
 import { push3Peer } from '../../helpers/push-peers.ts'
+import { scriptStore } from '../../helpers/scripted-clients.ts'
 import { text, World } from './world.ts'
 
 describe('createOutbox over a LightPushClient', () => {
@@ -30,7 +31,11 @@ describe('createOutbox over a LightPushClient', () => {
     const now = (): number => world.clock.nowMs
     const sleep = (ms: number, signal: AbortSignal) => world.clock.sleep(ms, signal)
     const outbox = await createOutbox(
-      { lightPush: new LightPushClient(peers, { platform: { now, sleep } }), store, storage },
+      {
+        lightPush: new LightPushClient(peers, { platform: { now, sleep } }),
+        store: store && scriptStore(store),
+        storage
+      },
       { ...options, clock: now, platform: world.platform() }
     )
     const { id } = await outbox.enqueue({ ...text('one'), meta: Uint8Array.of(7), version: 1 })

@@ -4,6 +4,7 @@ import {
   StorageError,
   StorageFullError
 } from 'waku-light/errors'
+import type { StoreReader } from 'waku-light/internal'
 import { messageHash, toHex, toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import {
   createOutbox,
@@ -16,10 +17,18 @@ import {
 } from 'waku-light/outbox'
 import type { Locks } from '../../../src/extras/lib/locks.ts'
 import type { OutboxPlatform, TabChannel } from '../../../src/extras/outbox/options.ts'
+import type { Pusher } from '../../../src/light-push/pusher.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
 import { NETWORK } from '../../helpers/fake-peers.ts'
+import { scriptLightPush, scriptStore } from '../../helpers/scripted-clients.ts'
 
-export type LightPush = OutboxComponents['lightPush']
+export type LightPush = Pick<Pusher, 'push'>
+
+/** The components of an outbox, with scripts in place of the clients. */
+export interface Components extends Omit<OutboxComponents, 'lightPush' | 'store'> {
+  readonly lightPush: LightPush
+  readonly store?: Pick<StoreReader, 'has'> | undefined
+}
 
 /** Outcomes of a push. */
 export const PUSHES = [
@@ -133,11 +142,13 @@ export class World {
   open(
     tab = new Tab(),
     options: OutboxOptions = {},
-    components: Partial<OutboxComponents> = {}
+    components: Partial<Components> = {}
   ): Promise<Outbox> {
     const platform = { ...this.platform(tab), ...options.platform }
     const clock = (): number => this.clock.nowMs
-    return createOutbox({ ...this.components(tab), ...components }, { clock, ...options, platform })
+    const { lightPush, store, ...others } = { ...this.components(tab), ...components }
+    const clients = { lightPush: scriptLightPush(lightPush), store: store && scriptStore(store) }
+    return createOutbox({ ...others, ...clients }, { clock, ...options, platform })
   }
 
   platform(tab = new Tab()): OutboxPlatform {
@@ -153,7 +164,7 @@ export class World {
     }
   }
 
-  components(tab = new Tab()): OutboxComponents {
+  components(tab = new Tab()): Components {
     return {
       storage: this.storageOf(tab),
       lightPush: { push: (message, options) => this.#push(tab, message as WakuMessage, options) },

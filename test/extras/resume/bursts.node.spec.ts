@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { toPubsubTopic } from 'waku-light/message'
 import { createReceiver, createResume, type Resume } from 'waku-light/resume'
 import { NETWORK } from '../../helpers/fake-peers.ts'
+import { scriptFilter } from '../../helpers/scripted-clients.ts'
 import { countServed, type Served } from './served.ts'
 import { HOUR_MS, MINUTE_MS, TOPIC, World } from './world.ts'
 
@@ -13,7 +14,7 @@ function silentFilter(world: World) {
     reportStored: () => {},
     close: async () => {}
   }
-  return { subscribe: () => world.time.sleep(150).then(() => subscription) }
+  return scriptFilter({ subscribe: () => world.time.sleep(150).then(() => subscription) })
 }
 
 describe('a topic that is quiet after a burst', () => {

@@ -5,11 +5,13 @@ import { createResume, type Resume, type ResumeComponents } from 'waku-light/res
 import type { StoredMessage } from 'waku-light/store'
 import type { Stored } from '../../helpers/archive.ts'
 import { collect, failure, failureOf } from '../../helpers/collect.ts'
+import { scriptFilter } from '../../helpers/scripted-clients.ts'
 import { MINUTE_MS, START_MS, World } from './world.ts'
 
 /** A filter client with one subscription. */
 class FakeFilter implements FilterSubscription {
   state: FilterState = { peerIds: ['peer-0'], missingTopics: [] }
+  readonly client = scriptFilter(this)
   subscriptions = 0
   readonly stored: string[] = []
   #onMessage: (message: StoredMessage) => void = () => {}
@@ -32,6 +34,8 @@ class FakeFilter implements FilterSubscription {
   reportStored(messages: readonly { messageHash: Uint8Array }[]): void {
     this.stored.push(...messages.map(({ messageHash }) => Buffer.from(messageHash).toString('hex')))
   }
+
+  retryForbidden(): void {}
 
   async close(): Promise<void> {
     this.subscriptions--
@@ -80,7 +84,7 @@ describe('Resume.follow', () => {
 
   it('stores what nodes push, and fetches what they do not push within 70 s', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    const resume = await follow({ filter })
+    const resume = await follow({ filter: filter.client })
     expect(resume.state).to.include({ status: 'live', checkedAtMs: START_MS })
     filter.push(world.send(0, 'pushed'))
     await pass(0)
@@ -104,7 +108,7 @@ describe('Resume.follow', () => {
 
   it('marks a pushed message as late if its time was compared before', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    await follow({ filter })
+    await follow({ filter: filter.client })
     filter.push(world.send(-4 * MINUTE_MS, 'from a slow clock'))
     filter.push(world.send(0, 'pushed'))
     await pass(0)
@@ -114,7 +118,7 @@ describe('Resume.follow', () => {
 
   it('marks a message as late that reaches the store nodes late [slow]', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    await follow({ filter })
+    await follow({ filter: filter.client })
     await pass(30 * MINUTE_MS)
     world.send(0, 'late', undefined, [20 * MINUTE_MS, 20 * MINUTE_MS])
     await pass(2 * MINUTE_MS)
@@ -133,7 +137,7 @@ describe('Resume.follow', () => {
         throw new ConnectionError('gone')
       }
     }
-    await follow({ filter })
+    await follow({ filter: filter.client })
     await pass(15 * MINUTE_MS)
     const isOld = ({ peerId, timeStart = 0n }: ReturnType<World['queries']>[number]) =>
       peerId === 'peer-0' && timeStart < BigInt(START_MS - 4 * 60 * MINUTE_MS) * 1_000_000n
@@ -142,7 +146,7 @@ describe('Resume.follow', () => {
 
   it('stores a pushed message from the future only if a store node has it', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    await follow({ filter }, { clock: () => world.time.nowMs - 60 * MINUTE_MS })
+    await follow({ filter: filter.client }, { clock: () => world.time.nowMs - 60 * MINUTE_MS })
     const never = Number.POSITIVE_INFINITY
     filter.push(world.send(365 * 1_440 * MINUTE_MS, 'stays the newest', undefined, [never, never]))
     const texts = ['one', 'two', 'three', 'four']
@@ -162,7 +166,7 @@ describe('Resume.follow', () => {
         const sendOld = () => [0, 2_000, 4_000].map((ms) => world.send(ms - ageMs, `${ms}`))
         world.send(-61 * MINUTE_MS, 'before')
         let old = isHidden ? [] : sendOld()
-        const resume = await follow({ filter })
+        const resume = await follow({ filter: filter.client })
         if (isHidden) {
           filter.setPeers()
           await pass(1_000)
@@ -184,7 +188,7 @@ describe('Resume.follow', () => {
 
   it('reports each stored message to the filter client once', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    await follow({ filter })
+    await follow({ filter: filter.client })
     const sent = [world.send(0, 'one'), world.send(1_000, 'two')].map(({ hash }) => hash)
     await pass(2 * MINUTE_MS)
     world.send(0, 'three')
@@ -201,7 +205,7 @@ describe('Resume.follow', () => {
     world.archive.onAdd((messages) => {
       added.push(...messages.map(({ payload }) => new TextDecoder().decode(payload)))
     })
-    const resume = await follow({ filter }, { windowMs: 30 * MINUTE_MS })
+    const resume = await follow({ filter: filter.client }, { windowMs: 30 * MINUTE_MS })
     const scrolling = (async () => {
       while (await resume.loadOlder(1)) {
         filter.push(world.send(0, `live ${added.length}`))
@@ -219,7 +223,7 @@ describe('Resume.follow', () => {
 
   it('polls as long as no node pushes', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    const resume = await follow({ filter })
+    const resume = await follow({ filter: filter.client })
     filter.setPeers()
     await pass(0)
     expect(resume.state.status).to.equal('polling')
@@ -233,7 +237,7 @@ describe('Resume.follow', () => {
 
   it('polls from the first message that its nodes did not push, until they push again', async () => {
     world.send(-2 * MINUTE_MS, 'before')
-    const resume = await follow({ filter })
+    const resume = await follow({ filter: filter.client })
     world.send(0, 'missed')
     await pass(62_000)
     expect(resume.state.status).to.equal('polling')
@@ -246,7 +250,7 @@ describe('Resume.follow', () => {
   })
 
   it('reports an outage as a gap without a store, also across a reload', async () => {
-    const resume = await follow({ filter, store: undefined })
+    const resume = await follow({ filter: filter.client, store: undefined })
     const now = (): bigint => BigInt(world.time.nowMs) * 1_000_000n
     await pass(10 * MINUTE_MS)
     filter.push(world.send(0, 'last'))
@@ -256,7 +260,7 @@ describe('Resume.follow', () => {
     await pass(MINUTE_MS)
     filter.setPeers('peer-0')
     expect(resume.state.gaps).to.deep.equal([{ from, to: now() }])
-    const reloaded = await follow({ filter, store: undefined })
+    const reloaded = await follow({ filter: filter.client, store: undefined })
     expect(reloaded.state.gaps).to.deep.equal([{ from: from + 1n, to: now() }])
   })
 
@@ -266,7 +270,7 @@ describe('Resume.follow', () => {
       const store = kind === 'no store' ? undefined : world.client
       const first = BigInt(world.time.nowMs) * 1_000_000n
       for (const text of ['first visit', 'second visit']) {
-        await follow({ filter, store })
+        await follow({ filter: filter.client, store })
         filter.push(world.send(0, text))
         await pass(0)
         controller.abort()
@@ -277,21 +281,23 @@ describe('Resume.follow', () => {
         filter.setPeers()
       }
       const to = BigInt(world.time.nowMs) * 1_000_000n
-      expect((await follow({ filter, store })).state.gaps).to.deep.equal([{ from: first + 1n, to }])
+      expect((await follow({ filter: filter.client, store })).state.gaps).to.deep.equal([
+        { from: first + 1n, to }
+      ])
     })
   }
 
   it('leaves out of that gap what was compared with a store node', async () => {
     world.send(-9 * MINUTE_MS, 'old')
     world.send(-5 * MINUTE_MS, 'new')
-    const { checkedUntil } = (await follow({ filter })).state
+    const { checkedUntil } = (await follow({ filter: filter.client })).state
     await pass(1_000)
-    const { gaps } = (await follow({ filter, store: undefined })).state
+    const { gaps } = (await follow({ filter: filter.client, store: undefined })).state
     expect(gaps).to.deep.equal([{ from: checkedUntil, to: BigInt(world.time.nowMs) * 1_000_000n }])
   })
 
   it('reports an outage although a push comes before the node has confirmed the subscription', async () => {
-    const resume = await follow({ filter, store: undefined })
+    const resume = await follow({ filter: filter.client, store: undefined })
     const from = BigInt(world.time.nowMs) * 1_000_000n
     filter.setPeers()
     await pass(MINUTE_MS)
@@ -302,7 +308,10 @@ describe('Resume.follow', () => {
 
   it('passes on ephemeral messages, and does not store them', async () => {
     const seen: unknown[] = []
-    const resume = await follow({ filter }, { onEphemeral: () => seen.push('option') })
+    const resume = await follow(
+      { filter: filter.client },
+      { onEphemeral: () => seen.push('option') }
+    )
     resume.onEphemeral(({ payload }) => seen.push(new TextDecoder().decode(payload)))
     const sent = world.send(0, 'typing', undefined, [Infinity, Infinity])
     filter.push({ ...sent, message: { ...sent.message, ephemeral: true } })
@@ -312,7 +321,7 @@ describe('Resume.follow', () => {
   })
 
   it('reports at once that a pushed message was not stored, and recovers', async () => {
-    const resume = await follow({ filter })
+    const resume = await follow({ filter: filter.client })
     world.isFull = true
     filter.push(world.send(0, 'pushed'))
     await pass(0)
@@ -325,7 +334,7 @@ describe('Resume.follow', () => {
 
   it('refuses slips that would otherwise go unnoticed', async () => {
     for (const [parameter, slip] of Object.entries({
-      'components.store': () => createResume({ archive: world.archive, filter }),
+      'components.store': () => createResume({ archive: world.archive, filter: filter.client }),
       clock: () => createResume(world.components(), { clock: () => START_MS / 1_000 }),
       options: () => createResume(world.components()).follow(controller.signal as never)
     })) {
@@ -334,13 +343,13 @@ describe('Resume.follow', () => {
   })
 
   it('does not subscribe if nodes must not learn the topics', async () => {
-    const resume = await follow({ filter }, { privacy: 'time-range' })
+    const resume = await follow({ filter: filter.client }, { privacy: 'time-range' })
     expect(filter.subscriptions).to.equal(0)
     expect(resume.state.status).to.equal('polling')
   })
 
   it('reports no range as complete without a store', async () => {
-    const resume = await follow({ filter, store: undefined })
+    const resume = await follow({ filter: filter.client, store: undefined })
     filter.push(world.send(0, 'pushed'))
     await pass(0)
     expect(await world.texts()).to.deep.equal(['pushed'])
@@ -394,7 +403,7 @@ describe('Resume.follow', () => {
   })
 
   it('calls listeners only when the state has changed', async () => {
-    const resume = await follow({ filter })
+    const resume = await follow({ filter: filter.client })
     const states = [resume.state]
     resume.onStateChange((state) => states.push(state))
     await pass(10 * MINUTE_MS)

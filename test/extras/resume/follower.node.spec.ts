@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { createFollower, type Follower } from '../../../src/extras/resume/follower.ts'
 import { collect } from '../../helpers/collect.ts'
+import { readerOf } from '../../helpers/scripted-clients.ts'
 import { HOUR_MS, MINUTE_MS, World } from './world.ts'
 
 const room = (
@@ -31,9 +32,9 @@ describe('the follower', () => {
       reportStored: () => {},
       close: async () => {}
     }
-    const filter = { subscribe: () => world.time.sleep(150).then(() => subscription) }
+    const filter = { subscribe: () => world.time.sleep(150).then(() => subscription as never) }
     const follower = createFollower(
-      { ...world.components(), store: world.client, filter },
+      { ...world.components(), store: readerOf(world.client), filter },
       { ...world.options(), onChange: () => {} }
     )
     follower.run(stop.signal).catch(() => {})

@@ -1,9 +1,11 @@
 // Runs in pages that are killed, frozen and offline.
+
 import { createIndexedDbArchive } from 'waku-light/archive'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'
 import { createResume, type Resume, type ResumeComponents } from 'waku-light/resume'
 import { StoreClient } from 'waku-light/store'
+import { scriptFilter } from '../../helpers/scripted-clients.ts'
 
 /** The parameters of a page. */
 export interface PageInit {
@@ -48,14 +50,14 @@ export async function open(init: PageInit): Promise<void> {
       getCoverage: (...given) => guard(archive.getCoverage(...given)),
       walkKeys: (...given) => archive.walkKeys(...given)
     },
-    filter: {
+    filter: scriptFilter({
       subscribe: (criteria, onMessage, options) =>
         filter.subscribe(
           criteria,
           (message) => toText(message) !== lost && onMessage(message),
           options
         )
-    },
+    }),
     store: new StoreClient(node),
     node
   }

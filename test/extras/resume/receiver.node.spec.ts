@@ -9,6 +9,7 @@ import { Inbox } from '../../../src/extras/resume/inbox.ts'
 import { Random } from '../../fuzz/random.ts'
 import { messageAt } from '../../helpers/collect.ts'
 import { NETWORK } from '../../helpers/fake-peers.ts'
+import { scriptFilter } from '../../helpers/scripted-clients.ts'
 import { HOUR_MS, MINUTE_MS, START_MS, TOPIC, World } from './world.ts'
 
 const pubsubTopic = toPubsubTopic(TOPIC, NETWORK)
@@ -53,7 +54,7 @@ describe('a receiver', () => {
       {
         store: world.client,
         node: { servicePeers: world.peers },
-        filter: {
+        filter: scriptFilter({
           async subscribe({ contentTopics }, onMessage, options) {
             if (filterError !== undefined) {
               throw filterError
@@ -66,12 +67,12 @@ describe('a receiver', () => {
               get state() {
                 return filterState()
               },
-              onStateChange: (listener) => changes.add(listener),
+              onStateChange: (listener: (state: FilterState) => void) => changes.add(listener),
               reportStored: () => {},
               close: async () => remove()
             }
           }
-        }
+        })
       },
       options
     )

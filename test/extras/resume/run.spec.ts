@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ConnectionError, NoUsablePeerError } from 'waku-light/errors'
 import { createResume, type ResumeComponents, type ResumeOptions } from 'waku-light/resume'
 import { collect, failure, failureOf } from '../../helpers/collect.ts'
+import { readerOf, scriptStore } from '../../helpers/scripted-clients.ts'
 import { HOUR_MS, MINUTE_MS, OTHER_TOPIC, START_MS, TOPIC, World } from './world.ts'
 
 /** Sends messages, one a minute, the last one two minutes ago. */
@@ -196,14 +197,13 @@ describe('Resume.run', () => {
     sendMany(world, 4)
     const foreign = world.send(-2 * HOUR_MS, 'foreign', OTHER_TOPIC)
     const resume = create(world, undefined, {
-      store: {
-        queryPages: (...given) => world.client.queryPages(...given),
-        lookup: (...given) => world.client.lookup(...given),
+      store: scriptStore({
+        ...readerOf(world.client),
         async *queryHashes() {
           const bytes = foreign.hash.match(/../g) ?? []
           yield { messageHash: Uint8Array.from(bytes, (byte) => Number.parseInt(byte, 16)) }
         }
-      }
+      })
     })
     await resume.run()
     expect(await world.texts()).to.not.include('foreign')
@@ -215,15 +215,14 @@ describe('Resume.run', () => {
     sendMany(world, 4)
     let listed = 0
     const resume = create(world, undefined, {
-      store: {
-        queryPages: (...given) => world.client.queryPages(...given),
-        lookup: (...given) => world.client.lookup(...given),
+      store: scriptStore({
+        ...readerOf(world.client),
         async *queryHashes() {
           for (; ; listed++) {
             yield { messageHash: new Uint8Array(new Uint32Array(8).fill(listed).buffer) }
           }
         }
-      }
+      })
     })
     await resume.run()
     expect(listed).to.be.within(1_000, 1_200)

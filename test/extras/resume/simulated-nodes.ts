@@ -1,15 +1,13 @@
 import { ConnectionError, UnsupportedError } from 'waku-light/errors'
+import type { StoreReader } from 'waku-light/internal'
 import { toHex } from 'waku-light/message'
-import type { ResumeComponents } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { compareMessages } from '../../../src/base/message/order.ts'
 import type { Random } from '../../fuzz/random.ts'
 import type { FakeClock } from '../../helpers/fake-clock.ts'
-import { FakePeers } from '../../helpers/fake-peers.ts'
+import { FakePeers, listedPeer } from '../../helpers/fake-peers.ts'
 
 const HOUR = 3_600_000
-
-type Store = NonNullable<ResumeComponents['store']>
 
 interface Sent {
   readonly message: StoredMessage
@@ -80,11 +78,11 @@ export class Nodes {
 
   /** The list of these nodes. Their requests go through {@link Nodes.client}. */
   createPeers(): FakePeers {
-    return new FakePeers(Array.from({ length: this.count }, (_, index) => ({ peerId: `${index}` })))
+    return new FakePeers(Array.from({ length: this.count }, (_, index) => listedPeer(`${index}`)))
   }
 
   /** A store client that a tab uses. */
-  client(signal: AbortSignal): Store {
+  client(signal: AbortSignal): StoreReader {
     const request = async (peerId: string | undefined): Promise<Sent[]> => {
       const node = Number(peerId)
       this.requests++
@@ -148,6 +146,6 @@ export class Nodes {
           }
         }
       }
-    } as unknown as Store
+    } as unknown as StoreReader
   }
 }

@@ -4,6 +4,7 @@ import { createResume, type Resume } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { Random } from '../../fuzz/random.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
+import { scriptFilter, scriptStore } from '../../helpers/scripted-clients.ts'
 import { Nodes } from './simulated-nodes.ts'
 
 const MINUTE = 60_000
@@ -56,9 +57,9 @@ class Tab {
           getCoverage: (...args) => guard(() => archive.getCoverage(...args)),
           walkKeys: (...args) => archive.walkKeys(...args)
         },
-        store: nodes.client(signal),
+        store: scriptStore(nodes.client(signal)),
         filter: hasFilter
-          ? {
+          ? scriptFilter({
               subscribe: async (_criteria, listener) => {
                 this.onPush = (message) => {
                   this.#thaw()
@@ -72,7 +73,7 @@ class Tab {
                   close: async () => {}
                 }
               }
-            }
+            })
           : undefined,
         node: {
           servicePeers: nodes.createPeers()

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { toPubsubTopic } from 'waku-light/message'
 import { createReceiver } from 'waku-light/resume'
 import { NETWORK } from '../../helpers/fake-peers.ts'
+import { scriptFilter } from '../../helpers/scripted-clients.ts'
 import { MINUTE_MS, TOPIC, World } from './world.ts'
 
 describe('a receiver whose computer sleeps', () => {
@@ -22,7 +23,7 @@ describe('a receiver whose computer sleeps', () => {
       {
         store: world.client,
         node: { servicePeers: world.peers },
-        filter: { subscribe: async () => subscription }
+        filter: scriptFilter({ subscribe: async () => subscription })
       },
       world.options({ platform: { monotonicNow: () => world.time.nowMs - sleptMs } })
     )

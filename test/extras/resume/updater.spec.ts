@@ -49,10 +49,11 @@ describe('ArchiveUpdater', () => {
     const settings = toSettings(init, { windowMs: 1, clock: () => 2_000_000_000_000 })
     const context = createContext(init, settings, { onChange: () => {}, isFatal: () => true })
     const scope = new Scope(undefined, undefined)
-    await catchUp(context, [scope], { signal })
+    const request = { signal, policy: {}, onAnswer() {} }
+    await catchUp(context, [scope], request)
     await archive.putMany(messages)
     pruning.before = (messages[400]?.timestamp ?? 0n) + SECOND / 2n
-    await compareTails({ ...context, store: storeOf(messages) }, [scope.tail], [], { signal })
+    await compareTails({ ...context, store: storeOf(messages) }, [scope.tail], [], request)
     const compared = (await archive.getCoverage(scope.name))?.compared
     expect(compared).to.deep.equal([
       { from: pruning.before, to: (messages.at(-1)?.timestamp ?? 0n) - 60n * SECOND }

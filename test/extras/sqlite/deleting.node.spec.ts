@@ -77,7 +77,10 @@ describe('deleting from an SQLite file', () => {
     expect(existsSync(path)).to.equal(false)
     const connect = () => createLightNode({ serviceNodes: server.multiaddrs })
     const node = await connect()
-    await createPusher(node, {}).push({ contentTopic: topic, payload: Uint8Array.of(65) })
+    await createPusher(node.servicePeers, {}).push({
+      contentTopic: topic,
+      payload: Uint8Array.of(65)
+    })
     await node.close()
     const options = { codec: text(), storage: sqliteStorage(path), connect }
     const earlier = await openWithSettings(topic, toSettings(topic, options))

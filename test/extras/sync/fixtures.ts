@@ -1,15 +1,13 @@
+import type { StoreReader } from 'waku-light/internal'
+
 // Messages, archives, and syncs that run on nodes in memory.
 
 import { delay } from '../../../src/base/lib/async/deadline.ts'
 import { compareBytes } from '../../../src/base/lib/bytes.ts'
 import { messageHash, type StoredMessage } from '../../../src/base/message/message.ts'
 import { type Archive, createMemoryArchive } from '../../../src/extras/archive/index.ts'
-import {
-  createSync,
-  type Sync,
-  type SyncComponents,
-  type SyncOptions
-} from '../../../src/extras/sync/index.ts'
+import { createSync, type Sync, type SyncOptions } from '../../../src/extras/sync/index.ts'
+import { scriptStore } from '../../helpers/scripted-clients.ts'
 import type { MemoryNode } from './memory-network.ts'
 import { PUBSUB_TOPIC } from './twin.ts'
 
@@ -47,7 +45,7 @@ export async function closeSyncs(): Promise<void> {
 }
 
 export interface StartOptions extends SyncOptions {
-  readonly store?: SyncComponents['store']
+  readonly store?: Pick<StoreReader, 'lookup'>
 }
 
 export async function startSync(
@@ -58,7 +56,7 @@ export async function startSync(
   const archive = createMemoryArchive()
   await archive.putMany(messages)
   const sync = await createSync(
-    { node, archive, store },
+    { node, archive, store: store && scriptStore(store) },
     {
       automatic: false,
       platform: { now: () => NOW_MS, locks: undefined, ...platform },
@@ -73,7 +71,7 @@ export async function startSync(
 export function storeOf(
   nodes: Readonly<Record<string, readonly StoredMessage[]>>,
   asked: string[] = []
-): NonNullable<SyncComponents['store']> {
+): Pick<StoreReader, 'lookup'> {
   return {
     async *lookup(hashes, { peerId = '' } = {}) {
       asked.push(peerId)

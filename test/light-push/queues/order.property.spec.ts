@@ -23,13 +23,8 @@ describe(`the order of pushes (seed ${seed})`, () => {
     init = {}
   ) {
     const stored: WakuMessage[] = []
-    const paces = limits.map(() => new Pace(32, Infinity))
     const nodes = limits.map((admits, index) => ({
       ...push3Peer({}, `node ${index}`),
-      pace: paces[index],
-      get retryAfterMs() {
-        return paces[index]!.retryAfterMs
-      },
       async answer(request: FakeRequest) {
         await clock.sleep(roundTripMs)
         const sent = decodeWakuMessage(decodeLightPushRequest(request.bytes).message)
@@ -38,7 +33,6 @@ describe(`the order of pushes (seed ${seed})`, () => {
       }
     }))
     const peers = new FakePeers(nodes)
-    peers.candidates = () => nodes.toSorted((a, b) => a.retryAfterMs - b.retryAfterMs)
     const client = new LightPushClient(peers, init)
     let calls = 0
     const push = async (bytes: number, room = 0, options: PushOptions = {}) => {

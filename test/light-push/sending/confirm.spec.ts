@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { ClosedError, ConnectionError, NoUsablePeerError } from 'waku-light/errors'
-import { LightPushClient, type PresenceStore, type PushOptions } from 'waku-light/light-push'
+import type { StoreReader } from 'waku-light/internal'
+import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import { StoreClient } from 'waku-light/store'
 import { LIGHT_PUSH_3_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { DERIVED } from '../../../src/base/lib/checks.ts'
@@ -9,6 +10,7 @@ import { failureOf } from '../../helpers/collect.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
 import { push3Peer } from '../../helpers/push-peers.ts'
+import { scriptStore } from '../../helpers/scripted-clients.ts'
 
 const NOW = 1_700_000_000_123
 const SLACK = 30_000_000_000n
@@ -21,11 +23,12 @@ const LOST: FakePeer = {
   }
 }
 
-type Has = PresenceStore['has']
+type Store = Pick<StoreReader, 'has'>
+type Has = Store['has']
 type Asked = Parameters<Has>
 
 /** A store that returns scripted results, and repeats the last one. */
-function storeOf(...script: (boolean | Error)[]): PresenceStore & { readonly asked: Asked[] } {
+function storeOf(...script: (boolean | Error)[]): Store & { readonly asked: Asked[] } {
   const asked: Asked[] = []
   return {
     asked,
@@ -40,10 +43,10 @@ function storeOf(...script: (boolean | Error)[]): PresenceStore & { readonly ask
   }
 }
 
-async function push(peer: FakePeer, store: PresenceStore, options: PushOptions = {}) {
+async function push(peer: FakePeer, store: Store, options: PushOptions = {}) {
   const clock = new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
   const peers = new FakePeers([peer])
-  const client = new LightPushClient({ servicePeers: peers, store }, { platform: clock.platform })
+  const client = new LightPushClient(peers, { store: scriptStore(store), platform: clock.platform })
   const result = await client.push(outgoing, { confirm: 'stored', ...options })
   return { ...result, waits: clock.pauses, requests: peers.requests }
 }
@@ -58,7 +61,7 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
       waits: [500, 1000]
     })
     expect(store.asked).to.have.length(2)
-    const [[hashes, { within, timeoutMs }]] = store.asked as [Asked]
+    const [[hashes, { within, timeoutMs } = {}]] = store.asked as [Asked]
     expect(hashes).to.deep.equal([messageHash])
     expect(timeoutMs).to.equal(300_000) // the signal ends a look-up that makes no progress
     expect(timestamp).to.equal(BigInt(NOW) * 1_000_000n)
@@ -86,8 +89,6 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
       stored: 'unknown'
     })
     expect(await push(push3Peer(), storeOf(down, true))).to.include({ stored: true })
-    const odd = { has: async () => [] } as PresenceStore
-    expect(await push(push3Peer(), odd)).to.include({ stored: 'unknown' })
   })
 
   /** A node that accepts pushes, and serves store queries from its archive. */
@@ -103,8 +104,8 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
   async function pushTo(...archives: Archive[]) {
     const peers = new FakePeers(archives.map((archive, index) => fullNode(`${index}`, archive)))
     const { platform } = new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
-    const components = { servicePeers: peers, store: new StoreClient(peers, { platform }) }
-    const client = new LightPushClient(components, { platform })
+    const store = new StoreClient(peers, { platform })
+    const client = new LightPushClient(peers, { store, platform })
     const { status, stored } = await client.push(message, { confirm: 'stored' })
     const asked = peers.requests.filter(({ protocol }) => protocol === STORE_QUERY_3_PROTOCOL)
     return { status, stored, asked: [...new Set(asked.map(({ peerId }) => peerId))] }
@@ -155,16 +156,16 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
   })
 
   it('is unknown if the deadline or an abort interrupts a lookup', async () => {
-    const hanging: PresenceStore = { has: (_hashes, { signal }) => never(signal) }
+    const hanging: Store = { has: (_hashes, { signal } = {}) => never(signal!) }
     const late = await push(push3Peer(), hanging, { timeoutMs: 20 })
     expect(late).to.include({ status: 'unknown', stored: 'unknown' })
     expect(late.error).to.deep.include({ code: 'ERR_TIMEOUT' })
     const controller = new AbortController()
     const reason = new Error('enough')
-    const aborting: PresenceStore = {
-      has: (_hashes, { signal }) => {
+    const aborting: Store = {
+      has: (_hashes, { signal } = {}) => {
         controller.abort(reason)
-        return never(signal)
+        return never(signal!)
       }
     }
     const aborted = await push(push3Peer(), aborting, { signal: controller.signal })
@@ -181,15 +182,15 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
 
   it('requires a store client, and a message that is not ephemeral', async () => {
     const peers = new FakePeers([push3Peer()])
-    const store: PresenceStore = new StoreClient(peers)
+    const store = new StoreClient(peers)
     const wrong = [
       () => new LightPushClient(peers).push(outgoing, { confirm: 'stored' }),
       () =>
-        new LightPushClient({ servicePeers: peers, store }).push(outgoing, {
+        new LightPushClient(peers, { store }).push(outgoing, {
           confirm: 'kept' as 'stored'
         }),
       () =>
-        new LightPushClient({ servicePeers: peers, store }).push(
+        new LightPushClient(peers, { store }).push(
           { ...outgoing, ephemeral: true },
           { confirm: 'stored' }
         )

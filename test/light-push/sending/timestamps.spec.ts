@@ -5,6 +5,7 @@ import { decodeLightPushRequest, decodeWakuMessage } from 'waku-light/wire'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers } from '../../helpers/fake-peers.ts'
 import { push3Peer } from '../../helpers/push-peers.ts'
+import { scriptStore } from '../../helpers/scripted-clients.ts'
 
 const message = { contentTopic: '/app/1/room/plain', payload: new Uint8Array(1) }
 
@@ -91,7 +92,9 @@ describe('the timestamp of a push that takes several attempts', () => {
   it("leaves the node's words about the clock in an outbox entry that is given up", async () => {
     const statusDesc = "not stored: the timestamp is 60 s behind the node's clock"
     const lightPush = new LightPushClient(new FakePeers([push3Peer({ statusDesc })]))
-    const store = { has: async (hashes: readonly Uint8Array[]) => hashes.map(() => false) }
+    const store = scriptStore({
+      has: async (hashes: readonly Uint8Array[]) => hashes.map(() => false)
+    })
     const outbox = await createOutbox(
       { lightPush, store, storage: memoryStorage() },
       { confirm: 'stored', platform: { locks: undefined, createChannel: undefined } }

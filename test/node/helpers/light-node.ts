@@ -1,11 +1,11 @@
 import type {
   PeerRequest,
   PeerResponse,
-  ServicePeer,
   ServicePeers
 } from '../../../src/base/peers/service-peers.ts'
 import { createLightNode, type LightNode, type LightNodeOptions } from '../../../src/node/index.ts'
 import type { NodeState } from '../../../src/node/light-node.ts'
+import { createPeer } from '../../helpers/fake-peers.ts'
 import { ECHO_PROTOCOL } from './scripted-node.ts'
 
 /** Body of the request and its echo. */
@@ -40,11 +40,11 @@ export async function askEcho(
     readonly peerId?: string
     readonly signal?: AbortSignal
   } = {}
-): Promise<PeerResponse & ServicePeer> {
+): Promise<PeerResponse> {
   const { peerId, signal = new AbortController().signal, ...request } = options
   const [first] = servicePeers.candidates()
   return await servicePeers.request(
-    { peerId: peerId ?? first?.peerId ?? '' },
+    createPeer({ peerId: peerId ?? first?.peerId ?? '' }),
     {
       protocols: [ECHO_PROTOCOL],
       encode: () => BODY,

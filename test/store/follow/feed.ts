@@ -78,6 +78,8 @@ export class FakeFilter implements FollowFilter {
   state = { missingTopics: [] as string[] }
   isRefusing = false
   calls = 0
+  readonly [Symbol.toStringTag] = 'FilterClient'
+  readonly internals = () => this
 
   async subscribe(_: unknown, onMessage: (message: StoredMessage) => void) {
     this.calls++

@@ -6,6 +6,7 @@ import { StoreClient, type StoreCriteria, type WalkOptions } from 'waku-light/st
 import { Archive } from '../../helpers/archive.ts'
 import { messageAt } from '../../helpers/collect.ts'
 import { FakePeers } from '../../helpers/fake-peers.ts'
+import { readerOf } from '../../helpers/scripted-clients.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 import { BASE } from '../random-walks.ts'
 
@@ -28,8 +29,9 @@ describe('the messages that StoreClient.page keeps', () => {
       archive.add(messageAt(BASE + index * 60_000_000_000n, 'text'), PUBSUB_TOPIC)
     }
     const store = new StoreClient(new FakePeers([archivePeer(archive)]))
-    const queryPages = store.queryPages.bind(store)
-    store.queryPages = async function* (criteria: StoreCriteria, options?: WalkOptions) {
+    const reader = readerOf(store)
+    const { queryPages } = reader
+    reader.queryPages = async function* (criteria: StoreCriteria, options?: WalkOptions) {
       for await (const page of queryPages(criteria, options)) {
         downloaded.push(...page.messages.map(({ payload }) => new WeakRef(payload)))
         yield page

@@ -340,7 +340,7 @@ describe('parallel', () => {
 class RemotePeers extends FakePeers {
   /** How often a walk has waited for a connection. */
   reached = 0
-  async waitForConnection(): Promise<void> {
+  override async waitForConnection(): Promise<void> {
     this.reached++
     await Promise.resolve()
   }

@@ -14,7 +14,7 @@ import { type Peer, type Service, servicesOf } from '../model/peer.ts'
 import type { DialingLibp2p } from '../options.ts'
 import { createOutageError } from '../outage.ts'
 import type { ReadyConnection } from '../requests/request.ts'
-import type { ServicePeer } from '../service-peers.ts'
+import type { ConnectedPeer } from '../service-peers.ts'
 import { hooksOf, optimisticStreamsOf } from '../transport/connection-hooks.ts'
 import { type Dialer, firstOf } from './dialer.ts'
 import type { Discovery } from './discovery.ts'
@@ -100,8 +100,8 @@ export class Connector {
   }
 
   /** Connects to the first of some nodes that answers. */
-  async dial(peers: readonly Peer[], signal: AbortSignal): Promise<ServicePeer> {
-    const connect = async (peer: Peer, inner: AbortSignal): Promise<ServicePeer> => {
+  async dial(peers: readonly Peer[], signal: AbortSignal): Promise<ConnectedPeer> {
+    const connect = async (peer: Peer, inner: AbortSignal): Promise<ConnectedPeer> => {
       const { checked } = await this.connectTo(peer, inner)
       await checked
       return { peerId: peer.peerId }
@@ -156,8 +156,8 @@ export class Connector {
     service: Service | undefined,
     signal: AbortSignal,
     onFailure?: (failure: PeerFailure) => void
-  ): Promise<ServicePeer> {
-    const check = async (peer: Peer, inner: AbortSignal): Promise<ServicePeer> => {
+  ): Promise<ConnectedPeer> {
+    const check = async (peer: Peer, inner: AbortSignal): Promise<ConnectedPeer> => {
       const { connection, checked } = await this.connectTo(peer, inner)
       await withSignals([inner], () => checked)
       const services = servicesOf(await this.#peers.waitForProtocols(peer, connection, inner))

@@ -302,13 +302,15 @@ export function rank(
     return peers
   }
   const costOf = (peer: Peer): number => {
-    const { score, retryAfterMs } = peer.forService(protocols)
+    const { score, pace } = peer.forService(protocols)
     const reachability = isConnected(peer) ? CONNECTED : Math.min(0, peer.dialScore.value)
     return (
       (peer.refusal === undefined ? 0 : REFUSED) +
       (peer.mayOffer(protocols) ? 0 : UNSUPPORTED) +
       (peer.drops.areFrequent ? DROPPING : 0) +
-      (retryAfterMs > 0 ? RATE_LIMITED + Math.min(retryAfterMs / 50, RATE_LIMITED / 2) : 0) -
+      (pace.retryAfterMs > 0
+        ? RATE_LIMITED + Math.min(pace.retryAfterMs / 50, RATE_LIMITED / 2)
+        : 0) -
       (reachability + score.value)
     )
   }

@@ -64,7 +64,7 @@ export interface Turn {
 interface Request extends Ticket {
   readonly place: number
   readonly queuedAtMs: number
-  /** True if an app sends it by itself. Only the number of requests at a time limits it. */
+  /** True if it was sent without a turn at this pace, as a probe is. Only the number of requests at a time limits it. */
   readonly isDirect?: boolean
   isSent?: boolean
   /** Of the wait for its turn, and then of the request itself. */
@@ -72,7 +72,7 @@ interface Request extends Ticket {
   turn?: Resolvers<Turn>
 }
 
-/** Goes first, because the running requests may be waiting for it: an app's wrapper can drop their turns. */
+/** Goes first, because the running requests may be waiting for it. */
 const DIRECT = { isDirect: true, place: -1 }
 
 let places = 0
@@ -126,7 +126,7 @@ export class Pace {
     return this.#queue.length
   }
 
-  /** See {@link ServicePeer.retryAfterMs}. */
+  /** How long the next request has to wait because the node has answered "too many requests", in milliseconds. */
   get retryAfterMs(): number {
     return this.#limit.waitMs
   }
@@ -356,20 +356,5 @@ export class Pace {
         }
       }
     }
-  }
-}
-
-/** Returns the pace of a node for the service of one client. */
-export type PaceOf = (peer: { readonly peerId: string; readonly pace?: Pace | undefined }) => Pace
-
-/** The nodes of our service peers bring their pace, which all clients share. For other service peers, a client keeps its own. */
-export function createPaces(clock?: Partial<Clock>): PaceOf {
-  const paces = new Map<string, Pace>()
-  return ({ pace, peerId }) => {
-    const found = pace ?? paces.get(peerId) ?? new Pace(2 * FIRST_WINDOW, Infinity, clock)
-    if (pace === undefined) {
-      paces.set(peerId, found)
-    }
-    return found
   }
 }

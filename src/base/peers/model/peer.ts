@@ -119,10 +119,6 @@ export class PeerService implements Work {
     return this.#peer.peerId
   }
 
-  get retryAfterMs(): number {
-    return this.pace.retryAfterMs
-  }
-
   get listIndex(): number | undefined {
     return this.#peer.listIndex
   }

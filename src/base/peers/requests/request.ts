@@ -2,7 +2,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../../../errors.ts'
 import { monotonicNow } from '../../lib/async/clock.ts'
 import { Deadline, withSignals } from '../../lib/async/deadline.ts'
-import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from '../service-peers.ts'
+import type { DeliveryState, PeerRequest, PeerResponse } from '../service-peers.ts'
 import {
   hooksOf,
   type OptimisticStreams,
@@ -27,6 +27,8 @@ export interface ReadyConnection {
   readonly checked: Promise<void>
 }
 
+type Reply = Omit<PeerResponse, 'peerId'>
+
 /** Enough for the worst case: the stream breaks, the connection then opens no more streams, and a new connection works. */
 const MAX_TRIES = 3
 
@@ -44,7 +46,7 @@ export async function sendRequest(
   connect: () => Promise<ReadyConnection>,
   request: PeerRequest,
   deadline: Deadline
-): Promise<PeerResponse & ServicePeer> {
+): Promise<PeerResponse> {
   let isRepeated = false
   for (let tries = 1; ; tries++) {
     const { connection, checked } = await connect()
@@ -88,7 +90,7 @@ export async function exchange(
   connection: Connection,
   request: PeerRequest,
   deadline: Deadline
-): Promise<PeerResponse> {
+): Promise<Reply> {
   request.trace?.start()
   const hooks = hooksOf(connection)
   try {
@@ -105,7 +107,7 @@ async function exchangeOnBestStream(
   connection: Connection,
   request: PeerRequest,
   deadline: Deadline
-): Promise<PeerResponse> {
+): Promise<Reply> {
   const spare = takeSpareStream(connection, request.protocols)
   if (spare !== undefined) {
     return await exchangeOnStream(connection, spare, 'spare', request, deadline)
@@ -145,7 +147,7 @@ async function exchangeOptimistically(
   optimistic: OptimisticStreams,
   request: PeerRequest,
   deadline: Deadline
-): Promise<PeerResponse> {
+): Promise<Reply> {
   let sentAtMs = 0
   const onAgreed = (): void => {
     linkOf(connection).measureAnswer(sentAtMs)
@@ -187,7 +189,7 @@ async function exchangeOnStream(
   state: 'new' | 'negotiated' | 'spare',
   request: PeerRequest,
   deadline: Deadline
-): Promise<PeerResponse> {
+): Promise<Reply> {
   let body: Uint8Array
   try {
     body = request.encode(stream.protocol)

@@ -44,22 +44,8 @@ export function addUser(
   }
 }
 
-/** Returns a view of a node whose clients read messages as large as any of its users allows. */
-export function withLimitOfUsers(node: LightNode): LightNode {
-  const servicePeers = override(node.servicePeers, 'maxMessageBytes', () =>
-    Math.max(
-      node.servicePeers.maxMessageBytes ?? 0,
-      ...[...(users.get(node) ?? [])].map((user) => user.maxMessageBytes())
-    )
-  )
-  return override(node, 'servicePeers', () => servicePeers)
-}
-
-function override<T extends object, K extends keyof T>(target: T, key: K, read: () => T[K]): T {
-  return new Proxy(target, {
-    get(_, name) {
-      const member: unknown = name === key ? read() : Reflect.get(target, name)
-      return typeof member === 'function' ? (member.bind(target) as unknown) : member
-    }
-  })
+/** Returns the size of the largest message that the network or any user of a node allows. */
+export function findLargestLimit(node: LightNode): number {
+  const limits = [...(users.get(node) ?? [])].map((user) => user.maxMessageBytes())
+  return Math.max(node.servicePeers.maxMessageBytes ?? 0, ...limits)
 }

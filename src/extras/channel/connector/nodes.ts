@@ -1,5 +1,5 @@
 import { delay, withSignals } from '../../../base/lib/async/deadline.ts'
-import { assertMethod } from '../../../base/lib/checks.ts'
+import { assertMethod, assertNode } from '../../../base/lib/checks.ts'
 import { ConnectionError, InvalidArgumentError } from '../../../errors.ts'
 import type { LightNode } from '../../../node/light-node.ts'
 import { toError } from '../tabs/tab-errors.ts'
@@ -150,6 +150,7 @@ export class Nodes {
 
   async #accept(node: LightNode): Promise<void> {
     assertMethod('connect()', node, 'onStateChange')
+    assertNode(node, 'connect().servicePeers')
     if (node.state.status === 'closed') {
       throw new InvalidArgumentError(
         'connect',

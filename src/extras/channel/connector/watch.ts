@@ -2,8 +2,8 @@ import { monotonicNowWithSleep } from '../../../base/lib/async/clock.ts'
 import { delay } from '../../../base/lib/async/deadline.ts'
 import { isDenied } from '../../../base/lib/verdict.ts'
 import type { LightNode } from '../../../node/light-node.ts'
-import type { FilterSubscription } from '../../filter/options.ts'
-import type { Subscribe } from '../../filter/subscribe.ts'
+import type { Subscriber } from '../../filter/subscribe.ts'
+import type { Subscription } from '../../filter/subscription.ts'
 import type { LeaderState } from '../tabs/tab-messages.ts'
 import { fromKey } from '../topics.ts'
 import { type Refusals, toAccess } from './refusals.ts'
@@ -34,12 +34,12 @@ export function noteQueries(
   }
 }
 
-/** Returns a function that subscribes to one topic, and notes whether the nodes allow that, now and later. */
-export function watchSubscriptions(subscribe: Subscribe, refusals: Refusals): Subscribe {
-  return async (criteria, onMessage, options) => {
+/** Returns a subscriber for one topic at a time, which notes whether the nodes allow that, now and later. */
+export function watchSubscriptions(filter: Subscriber, refusals: Refusals): Subscriber {
+  const subscribe: Subscriber['subscribe'] = async (criteria, onMessage, options) => {
     const [contentTopic = ''] = criteria.contentTopics
     const access = toAccess('subscribe', { contentTopic, pubsubTopic: criteria.pubsubTopic })
-    let subscription: FilterSubscription | undefined
+    let subscription: Subscription | undefined
     let denial: Error | undefined
     const isAccepted = (): boolean => subscription?.state.missingTopics.length === 0
     const note = (): void => {
@@ -51,7 +51,7 @@ export function watchSubscriptions(subscribe: Subscribe, refusals: Refusals): Su
       denial = undefined
     }
     try {
-      subscription = await subscribe(criteria, onMessage, {
+      subscription = await filter.subscribe(criteria, onMessage, {
         ...options,
         onProgress(event) {
           const error = findFilterDenial(event, access)
@@ -67,6 +67,7 @@ export function watchSubscriptions(subscribe: Subscribe, refusals: Refusals): Su
       note()
     }
   }
+  return { subscribe }
 }
 
 /** Notes when a service node is connected again. Returns a function that ends this. */
@@ -76,7 +77,7 @@ export function watchReconnections(
   schedule: Schedule
 ): () => void {
   const lostAtMs = new Map<string, number>()
-  const remove = node.onConnectionChange?.(({ peerId, connected }) => {
+  return node.onConnectionChange(({ peerId, connected }) => {
     const sinceMs = lostAtMs.get(peerId)
     if (!connected) {
       lostAtMs.set(peerId, sinceMs ?? monotonicNowWithSleep())
@@ -88,5 +89,4 @@ export function watchReconnections(
       refusals.noteChange('reconnection')
     }
   })
-  return () => remove?.()
 }

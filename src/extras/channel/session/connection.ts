@@ -91,7 +91,7 @@ export class Connection implements LeaderWork {
       peerId: nodes.current?.peerId,
       networkError: nodes.current?.state.networkError,
       clockSkewMs: toSkewMs(topics, this.#clients?.lightPush.nodeClock.offsetMs),
-      maxMessageBytes: nodes.current?.servicePeers?.maxMessageBytes
+      maxMessageBytes: nodes.current?.servicePeers.maxMessageBytes
     }
   }
 
@@ -360,7 +360,7 @@ export class Connection implements LeaderWork {
   async #use(node: LightNode, term: AbortSignal): Promise<void> {
     const { nodes, refusals, schedule, notify } = this.connector
     const clients = createClients(node)
-    const filter = { subscribe: watchSubscriptions(clients.filter.subscribe, refusals) }
+    const filter = watchSubscriptions(clients.filter, refusals)
     const replaced = new AbortController()
     const removers = [
       node.onStateChange((state) => this.#nodeStates.emit(state)),

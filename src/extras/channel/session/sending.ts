@@ -1,7 +1,7 @@
-import { SPREAD, type Spread } from '../../../light-push/sending/spread.ts'
+import type { Spread } from '../../../light-push/sending/spread.ts'
 import { byTopic } from '../../archive/receipts.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
-import { createSettings, type OutboxComponents } from '../../outbox/options.ts'
+import { createSettings, type OutboxParts } from '../../outbox/options.ts'
 import { openOutbox } from '../../outbox/outbox.ts'
 import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
@@ -26,16 +26,15 @@ export async function startSending(
 ): Promise<DurableOutbox> {
   const { push } = connection
   // A refusal by a further node is no reason to log in again, so this goes straight to the node in use.
-  const spread: Spread = (...args) => connection.clients.lightPush[SPREAD](...args)
-  const components: OutboxComponents = {
-    lightPush: { push, pushWithSender: push, [SPREAD]: spread },
+  const spread: Spread = (...args) => connection.clients.lightPush.spread(...args)
+  const components: OutboxParts = {
+    lightPush: { push, spread },
     store: { has: connection.has },
     node: connection,
     archive: stores.archive,
     storage: stores.outbox
   }
   const settings = createSettings(
-    components,
     {
       confirm: 'stored',
       restamp: true,

@@ -85,20 +85,6 @@ describe('a busy node [slow]', () => {
     expect(order.indexOf('auto')).to.be.below(15)
   })
 
-  it("takes a large push through an app's wrapper that knows only the public fields", async (resources) => {
-    const peers = (await setUp(resources)).node.servicePeers
-    const servicePeers: ServicePeers = {
-      network: (signal) => peers.network(signal),
-      candidates: (protocols) => peers.candidates(protocols),
-      request: (peer, { protocols, encode, maxResponseBytes }, signal) =>
-        peers.request(peer, { protocols, encode, maxResponseBytes }, signal)
-    }
-    const message = { contentTopic, payload: new Uint8Array(100_000) }
-    expect(await new LightPushClient({ servicePeers }).push(message)).to.include({
-      status: 'published'
-    })
-  })
-
   it('gets every message of a slow prover, and each proof is used', async (resources) => {
     const { server, node } = await setUp(resources)
     const client = new LightPushClient(node)

@@ -3,7 +3,7 @@ import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Deadline, withDeadline } from '../../../../src/base/lib/async/deadline.ts'
 import { answer, exchange } from '../../../../src/base/peers/requests/request.ts'
-import type { PeerRequest, PeerResponse } from '../../../../src/base/peers/service-peers.ts'
+import type { PeerRequest } from '../../../../src/base/peers/service-peers.ts'
 import { MAX_LINGERING_STREAMS } from '../../../../src/base/peers/transport/streams.ts'
 import { caught, countedSignal } from '../../../node/helpers/caught.ts'
 import {
@@ -19,7 +19,7 @@ const { signal: open } = new AbortController()
 function ask(
   connection: Connection,
   options: Partial<PeerRequest> & { readonly signal?: AbortSignal } = {}
-): Promise<PeerResponse> {
+): ReturnType<typeof exchange> {
   const { signal = open, ...request } = options
   const whole = { protocols: [PROTOCOL], encode: () => REQUEST, maxResponseBytes: 1000, ...request }
   return new Deadline([signal]).run((deadline) => exchange(connection, whole, deadline))
