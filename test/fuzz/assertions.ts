@@ -1,5 +1,8 @@
 import { isWakuLightError } from 'waku-light/errors'
 
+/** A round may install a fake clock. */
+const { setTimeout, clearTimeout } = globalThis
+
 /**
  * A call that takes longer than this is reported as hanging, in milliseconds. Passing tests never
  * wait this long.

@@ -1,9 +1,10 @@
 import { toHex } from 'waku-light/message'
-import { STORE_BETA4, STORE_QUERY_3, type StoreClient, type StoredMessage } from 'waku-light/store'
+import { STORE_BETA4, STORE_QUERY_3, StoreClient, type StoredMessage } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import { STORE_BETA2_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { createStore } from '../helpers/fake-peers.ts'
 import { CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { assertInvariant, waitForCall } from './assertions.ts'
@@ -60,10 +61,7 @@ export async function fuzzWalk(random: Random): Promise<number> {
     onSilence: () => controller.abort(reason)
   })
   const protocols = [STORE_QUERY_3, STORE_BETA4, STORE_BETA2]
-  const client = createStore(peers, {
-    protocols,
-    platform: { now: () => NOW, sleep: async () => undefined }
-  })
+  const client = new StoreClient(peers, { protocols })
   const { signal } = controller
   const direction = random.pick(['forward', 'backward'] as const)
   const options = { direction, pageLimit: 1 + random.int(10), signal }
@@ -90,12 +88,13 @@ export async function fuzzWalk(random: Random): Promise<number> {
     },
     follow: () => follow(client, signal, () => controller.abort(reason))
   }
+  const clock = new FakeClock({ startMs: NOW, mode: 'auto' }).install()
   try {
     const name = random.pick(Object.keys(calls))
     await waitForCall(name, (calls[name] as () => Promise<unknown>)(), reason)
     return peers.requests.length
   } finally {
-    await peers.close()
+    await peers.close().finally(() => clock.uninstall())
   }
 }
 

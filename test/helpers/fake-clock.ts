@@ -33,6 +33,12 @@ export function useFakeClock(options?: FakeClockOptions): FakeClock {
   return clock
 }
 
+/** Restores `Date.now` after each test of a suite, so that a test can replace it and keep the real timers. */
+export function restoreWallClock(): void {
+  const { now } = Date
+  afterEach(() => void (Date.now = now))
+}
+
 /** A wall clock, a monotonic clock and timers, for Node and browsers. Inject its functions, or install it. */
 export class FakeClock {
   /** The duration of each call of {@link sleep}, in order. */

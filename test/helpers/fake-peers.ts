@@ -50,11 +50,8 @@ export function listedPeer(peerId: string): FakePeer {
 }
 
 /** A node as clients see it. It has a real request queue, and never counts as failing or silent. */
-export function createPeer(
-  node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex'>,
-  clock?: Partial<Clock>
-): ServicePeer {
-  const pace = new Pace(32, Infinity, clock)
+export function createPeer(node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex'>): ServicePeer {
+  const pace = new Pace(32, Infinity)
   return {
     peerId: node.peerId,
     listIndex: node.listIndex,
@@ -89,8 +86,6 @@ export class FakePeers implements ServicePeers, ClientComponents {
   closing = new AbortController().signal
   isConnected = true
   peers: readonly KnownPeer[] = []
-  /** The clock of the request queues. Set it before the first request. */
-  clock: Partial<Clock> | undefined
   /** The listeners of `onChange`. */
   readonly changes = new Listeners<void>()
   readonly connectionChanges = new Listeners<ConnectionChange>()
@@ -110,11 +105,9 @@ export class FakePeers implements ServicePeers, ClientComponents {
     peers: readonly FakePeer[],
     network:
       | NetworkConfig
-      | ((signal: AbortSignal) => NetworkConfig | Promise<NetworkConfig>) = NETWORK,
-    clock?: Partial<Clock>
+      | ((signal: AbortSignal) => NetworkConfig | Promise<NetworkConfig>) = NETWORK
   ) {
     this.#peers = peers
-    this.clock = clock
     this.#network = typeof network === 'function' ? network : () => network
   }
 
@@ -155,7 +148,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
     return this.#peers
       .map((peer) => {
         const key = `${peer.peerId} ${serviceOf(protocol)}`
-        const service = this.#services.get(key) ?? createPeer(peer, this.clock)
+        const service = this.#services.get(key) ?? createPeer(peer)
         this.#services.set(key, service)
         return service
       })
@@ -207,12 +200,6 @@ export class FakePeers implements ServicePeers, ClientComponents {
       this.pending--
     }
   }
-}
-
-/** Creates a store client, and runs the request queues of its nodes on the same clock. */
-export function createStore(peers: FakePeers, init: StoreClientInit): StoreClient {
-  peers.clock = init.platform
-  return new StoreClient(peers, init)
 }
 
 /** A response that never arrives; rejects when the request is aborted. */

@@ -2,12 +2,13 @@ import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { hasErrorCode } from 'waku-light/errors'
 import { toHex, toPubsubTopic } from 'waku-light/message'
-import { type StoreClient } from 'waku-light/store'
+import { StoreClient } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { DERIVED } from '../../src/base/lib/checks.ts'
 import { Archive, inHashOrder } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
-import { createStore, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
+import { FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { FAULTS, type Fault, faultyPeer } from './random-walks.ts'
 
@@ -37,6 +38,8 @@ const scenario = fc.record({
 })
 
 describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
+  useFakeClock({ mode: 'auto' })
+
   it('delivers each match once, despite failures and restarts at any point [long]', async () => {
     await fc.assert(
       fc.property(scenario, async (given) => {
@@ -62,7 +65,7 @@ describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
         const peers = new FakePeers([
           faultyPeer('peer', archive, [STORE_QUERY_3_PROTOCOL], () => faults.shift())
         ])
-        const client = createStore(peers, { platform: { sleep: async () => undefined } })
+        const client = new StoreClient(peers)
         const criteria = { contentTopics, timeStart, timeEnd, [DERIVED]: true } // The times are in 1970.
         let found: string[] = []
         let position: string | undefined

@@ -1,4 +1,4 @@
-import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { monotonicNow, monotonicNowWithSleep, wallNow } from '../../base/lib/async/clock.ts'
 import { toHex } from '../../base/lib/bytes.ts'
 import { earlier, later } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
@@ -22,23 +22,21 @@ export class FollowWindow {
   /** Time of the newest known message. */
   newest: bigint | undefined
   readonly #ledger: Ledger
-  readonly #now: () => number
   readonly #overlapMs: number
   /** By message hash. */
   readonly #known = new Map<string, Known>()
   /** Added to the monotonic clock, it gives a time that has come by the timestamps that we have seen. */
   #offset: bigint | undefined
 
-  constructor(start: bigint, overlapMs: number, now: () => number, ledger: Ledger) {
+  constructor(start: bigint, overlapMs: number, ledger: Ledger) {
     this.start = start
     this.#ledger = ledger
-    this.#now = now
     this.#overlapMs = overlapMs
   }
 
   /** Messages before this time have all reached the node by now. Our clock or a sender's may be ahead, so the earlier one counts. */
   get horizon(): bigint {
-    const ours = fromMilliseconds(this.#now())
+    const ours = fromMilliseconds(wallNow())
     const theirs = this.#offset === undefined ? ours : monotonicTime() + this.#offset
     return earlier(ours, theirs) - fromMilliseconds(this.#overlapMs)
   }
@@ -100,7 +98,7 @@ export class FollowWindow {
     }
     // Nodes find messages without a timestamp by the time of their arrival, which we can only guess. So they never count as gone.
     const known = {
-      timestamp: timestamp || fromMilliseconds(this.#now()),
+      timestamp: timestamp || fromMilliseconds(wallNow()),
       seenAtMs: monotonicNow()
     }
     if (known.timestamp >= this.start) {

@@ -53,7 +53,6 @@ export interface FollowInit extends ScheduleInit {
   readonly count?: number | undefined
   readonly pageLimit?: number | undefined
   readonly overlapMs?: number | undefined
-  readonly now: () => number
   /** End the call with their reason. */
   readonly callers: readonly Caller[]
   readonly onProgress?: ((event: FollowProgress) => void) | undefined
@@ -75,7 +74,7 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   if (overlapMs === Infinity) {
     throw new InvalidArgumentError('overlapMs', 'must be finite')
   }
-  const start = new StartingPoint(init.after, criteria, init.now)
+  const start = new StartingPoint(init.after, criteria)
   init.store.download(criteria, {}) // validates the other arguments
   return run(init, start)
 }
@@ -106,7 +105,7 @@ export function toNotifier(
  * @throws the reason of a caller, and errors that a retry cannot fix
  */
 async function* run(init: FollowInit, start: StartingPoint): Delivery {
-  const { criteria, filter, onProgress, servicePeers, now } = init
+  const { criteria, filter, onProgress, servicePeers } = init
   const { intervalMs = STORE_DEFAULTS.intervalMs, overlapMs = STORE_DEFAULTS.overlapMs } = init
   const { contentTopics = [], pubsubTopic } = criteria
   const backoff = {
@@ -117,7 +116,7 @@ async function* run(init: FollowInit, start: StartingPoint): Delivery {
   const call = new Deadline(init.callers)
   // It only ends the pauses and the subscription. After `close()`, the next query throws.
   const ended = new Deadline([call, servicePeers.closing])
-  const window = new FollowWindow(start.time, overlapMs, now, ledger)
+  const window = new FollowWindow(start.time, overlapMs, ledger)
   const news = new FollowNews(window)
   const schedule = new FollowSchedule(init, news, ended)
   let failures = 0

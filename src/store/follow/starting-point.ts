@@ -1,3 +1,4 @@
+import { wallNow } from '../../base/lib/async/clock.ts'
 import { toHex } from '../../base/lib/bytes.ts'
 import { earlier, later } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
@@ -56,10 +57,10 @@ export class StartingPoint {
   #hasBegun = false
 
   /** @throws an {@link InvalidArgumentError} */
-  constructor(after: FollowStart | null | undefined, criteria: Criteria, now: () => number) {
+  constructor(after: FollowStart | null | undefined, criteria: Criteria) {
     this.#criteria = criteria
     if (after === undefined || after === null) {
-      this.#calledAt = criteria.timeStart === undefined ? fromMilliseconds(now()) : undefined
+      this.#calledAt = criteria.timeStart === undefined ? fromMilliseconds(wallNow()) : undefined
       this.time = criteria.timeStart ?? 0n
       this.ledger = new Ledger(this.time)
       return

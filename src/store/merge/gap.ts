@@ -1,5 +1,6 @@
 // What becomes of a walk that has gone on without a listed node.
 
+import { wallNow } from '../../base/lib/async/clock.ts'
 import { FirstNodeError } from '../../base/peers/first-node-error.ts'
 import type { MissingNode } from '../../base/peers/read-policy.ts'
 import { hasErrorCode, IncompleteHistoryError } from '../../errors.ts'
@@ -17,11 +18,10 @@ const RETRY_MS = 60_000
  */
 export function trackGap(
   read: (init: WalkInit) => AsyncGenerator<MessagePage>,
-  init: WalkInit,
-  now: () => number
+  init: WalkInit
 ): AsyncGenerator<MessagePage> {
   const { gap: saved, ...start } = init.position
-  let mayGoBack = saved && (init.policy?.needs !== undefined || now() >= saved.retryAtMs)
+  let mayGoBack = saved && (init.policy?.needs !== undefined || wallNow() >= saved.retryAtMs)
   // A far node is late on each new light node, so a walk that may go back waits for it.
   const policy = mayGoBack ? { needs: 'working' as const, ...init.policy } : init.policy
   const pages = read({ ...init, policy, position: start })
@@ -46,7 +46,7 @@ export function trackGap(
           }
           const position = withGap(
             page.position,
-            page.completeness === 'more' ? now() + RETRY_MS : 0
+            page.completeness === 'more' ? wallNow() + RETRY_MS : 0
           )
           before = { ...toUnverifiable(page), ...nameMissing(page.missing), position }
         } else {
@@ -60,11 +60,11 @@ export function trackGap(
         : error
     }
     if (saved && mayGoBack) {
-      yield* trackGap(
-        read,
-        { ...init, policy, position: decodePosition(saved.since, start.digest) },
-        now
-      )
+      yield* trackGap(read, {
+        ...init,
+        policy,
+        position: decodePosition(saved.since, start.digest)
+      })
     } else if (before && first && needsFirst(init)) {
       const cure = 'use page() or queryPages(), pass strategy: sources(1)'
       throw new FirstNodeError(before.position, first, cure)

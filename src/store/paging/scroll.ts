@@ -1,4 +1,4 @@
-import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { monotonicNowWithSleep, wallNow } from '../../base/lib/async/clock.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { SortKey } from '../../base/message/order.ts'
 import type { Criteria } from '../model/criteria.ts'
@@ -50,7 +50,6 @@ interface Outcome extends Pick<Run, 'missing'> {
 export class Scroll {
   readonly #criteria: Criteria
   readonly #topics: string
-  readonly #now: () => number
   readonly #stopped: Set<string>
   readonly #kept = new KeptMessages()
   /** The timestamps in and next to the last page, if they predict where the next answer starts. */
@@ -64,10 +63,9 @@ export class Scroll {
   #page = { nowMs: 0, startMs: 0, askedAtMs: 0, keptCount: 0, bytes: 0, readsAhead: false }
 
   /** @param stopped - the topics that the client no longer reads ahead in. Its scrolls share them */
-  constructor(criteria: Criteria, now: () => number, stopped: Set<string>) {
+  constructor(criteria: Criteria, stopped: Set<string>) {
     this.#criteria = criteria
     this.#topics = toTopicsKey(criteria)
-    this.#now = now
     this.#stopped = stopped
   }
 
@@ -83,7 +81,7 @@ export class Scroll {
     const run = this.#kept.take(before)
     const { messages = [], askedAtMs = startMs } = run ?? {}
     const keptCount = messages.length
-    this.#page = { nowMs: this.#now(), startMs, askedAtMs, keptCount, bytes: 0, readsAhead: false }
+    this.#page = { nowMs: wallNow(), startMs, askedAtMs, keptCount, bytes: 0, readsAhead: false }
     this.#pagesInARow = keptCount > 0 ? this.#pagesInARow + 1 : 0
     return run
   }

@@ -18,8 +18,6 @@ import { KeptAnswers } from './answers.ts'
 import { findVersion, type RequestContext, type StoreSession, toProtocolIds } from './session.ts'
 
 export interface FailuresInit extends RequestContext {
-  /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
-  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
   /** Time limit for each page, including retries, in milliseconds. Undefined: the default, which starts again with progress. */
   readonly timeoutMs?: number | undefined
 }

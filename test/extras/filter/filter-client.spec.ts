@@ -4,7 +4,7 @@ import { ClosedError, ConnectionError, type InvalidArgumentError } from 'waku-li
 import type { FilterProgress, FilterState } from 'waku-light/filter'
 import { fromMilliseconds } from '../../../src/base/lib/time.ts'
 import { failure } from '../../helpers/collect.ts'
-import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { type FakeClock, useFakeClock } from '../../helpers/fake-clock.ts'
 import { never } from '../../helpers/fake-peers.ts'
 import { isLong } from '../../helpers/property.ts'
 import { encodePushFrame, FilterWorld, limitRate, START_MS } from './scripted-nodes.ts'
@@ -27,6 +27,10 @@ const makeMessage = (index: number, contentTopic = TOPIC, timeMs = START_MS) => 
 })
 
 describe('FilterClient, with scripted nodes', () => {
+  /** The request queues wait for a rate limit on the global timers. */
+  let installed: FakeClock | undefined
+  afterEach(() => installed?.uninstall())
+
   it('gives each subscription a message of its own, with the same payload', async () => {
     const world = new FilterWorld('a')
     const messages: StoredMessage[] = []
@@ -120,6 +124,7 @@ describe('FilterClient, with scripted nodes', () => {
 
     it('waits and repeats a request that was answered 429', async () => {
       const world = new FilterWorld('a')
+      installed = world.clock.install()
       limitRate(world.nodes[0]!, world.clock)
       const subscribing = world.createClient().subscribe({ contentTopics: makeTopics(50) }, ignore)
       await world.clock.pass(12_000)
@@ -161,6 +166,7 @@ describe('FilterClient, with scripted nodes', () => {
     it('holds 250 topics for hours below the limits of both reference nodes [slow]', async () => {
       const world = new FilterWorld('logos-delivery', 'go-waku')
       const [, goWaku] = world.nodes
+      installed = world.clock.install()
       limitRate(goWaku!, world.clock)
       const subscribing = world.createClient().subscribe({ contentTopics: makeTopics(250) }, ignore)
       await world.clock.pass(MINUTE)

@@ -60,7 +60,7 @@ export class World {
         }
       }))
     )
-    this.client = new StoreClient(this.peers, { platform: { now: () => this.time.nowMs } })
+    this.client = new StoreClient(this.peers)
   }
 
   /**

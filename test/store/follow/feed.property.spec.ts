@@ -216,8 +216,8 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         const following = failure(async () => {
           await clock.sleep(given.followsAfterMs)
           const after = JSON.parse(JSON.stringify(single?.anchor ?? page))
-          const platform = { now: () => clock.nowMs + given.skewMs }
-          const store = new StoreClient(new FakePeers(peers), { platform })
+          Date.now = () => clock.nowMs + given.skewMs
+          const store = new StoreClient(new FakePeers(peers))
           const onProgress = (event: FollowProgress) => {
             events.add(event.type)
             if (event.type === 'store:caught-up') {

@@ -4,6 +4,7 @@ import { type FollowProgress, STORE_BETA4, StoreClient, type StoredMessage } fro
 import { decodeStoreQueryRequest, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { failure, failureOf, messageAt } from '../../helpers/collect.ts'
+import { restoreWallClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 
@@ -35,7 +36,8 @@ class Tail {
       }
     })
     this.peers = new FakePeers([peer])
-    const client = new StoreClient(this.peers, { platform: { now: () => this.nowMs }, ...init })
+    Date.now = () => this.nowMs
+    const client = new StoreClient(this.peers, init)
     this.#messages = client.follow(CRITERIA, {
       intervalMs: 0.01,
       overlapMs: 1000,
@@ -88,6 +90,8 @@ class Tail {
 }
 
 describe('StoreClient.follow', () => {
+  restoreWallClock()
+
   it('delivers each new message once', async () => {
     const tail = new Tail()
     tail.add(NOW - 1, 'before')
@@ -265,6 +269,8 @@ async function heldKeys(run: (count: () => number) => Promise<void>): Promise<vo
 }
 
 describe('StoreClient.follow, after a message with a future timestamp', () => {
+  restoreWallClock()
+
   it('forgets messages older than its time window, except those that it compares', async () => {
     const archive = new Archive()
     const controller = new AbortController()
@@ -273,9 +279,8 @@ describe('StoreClient.follow, after a message with a future timestamp', () => {
     const add = (ms: number): void => {
       archive.add(messageAt(BigInt(ms) * MS, `${nth++}`), PUBSUB_TOPIC, BigInt(nowMs) * MS)
     }
-    const client = new StoreClient(new FakePeers([archivePeer(archive)]), {
-      platform: { now: () => nowMs }
-    })
+    Date.now = () => nowMs
+    const client = new StoreClient(new FakePeers([archivePeer(archive)]))
     await heldKeys(async (count) => {
       let questions = 0
       let most = 0
@@ -313,12 +318,14 @@ describe('StoreClient.follow, after a message with a future timestamp', () => {
 })
 
 describe('StoreClient.follow, messages without a timestamp', () => {
+  restoreWallClock()
+
   it('delivers each one once, even after newer messages with a timestamp', async () => {
     const archive = new Archive()
     let nowMs = NOW
     const controller = new AbortController()
+    Date.now = () => nowMs
     const client = new StoreClient(new FakePeers([archivePeer(archive)]), {
-      platform: { now: () => nowMs },
       protocols: [STORE_BETA4]
     })
     const texts: string[] = []

@@ -17,12 +17,8 @@ import {
 } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failureOf, messageAt } from '../../helpers/collect.ts'
-import {
-  createStore,
-  type FakePeer,
-  FakePeers,
-  type FakeRequest
-} from '../../helpers/fake-peers.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { type FakePeer, FakePeers, type FakeRequest } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 
 const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
@@ -223,6 +219,8 @@ describe('MessagePage.position', () => {
 })
 
 describe('StoreClient, if a node fails during a walk', () => {
+  const clock = useFakeClock({ mode: 'auto' })
+
   it('returns a position that is tied to one node over beta2, which does not sort by time', async () => {
     const old = failing(archivePeer(filled(), 'old', [STORE_BETA2.protocol]), {
       1: broken,
@@ -294,9 +292,7 @@ describe('StoreClient, if a node fails during a walk', () => {
       const times = twice ? [1, 2] : [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11] // 30 s of pauses
       const faults = Object.fromEntries(times.map((time) => [time, fault]))
       const node = failing(archivePeer(filled()), faults)
-      const client = createStore(new FakePeers([node]), {
-        platform: { sleep: async () => undefined }
-      })
+      const client = new StoreClient(new FakePeers([node]))
       const messages: unknown[] = []
       const error = await failureOf('ERR_INCOMPLETE_HISTORY', async () => {
         for await (const message of client.query(CRITERIA, { pageLimit: 2 })) {
@@ -316,15 +312,8 @@ describe('StoreClient, if a node fails during a walk', () => {
   it('backs off if the only node is rate limited, then continues with its cursor', async () => {
     const faults = { 1: status(429), 2: status(429), 3: status(429), 5: status(429) }
     const peers = new FakePeers([failing(archivePeer(filled()), faults)])
-    const waits: number[] = []
-    const client = createStore(peers, {
-      platform: {
-        now: () => 0,
-        sleep: async (ms) => {
-          waits.push(ms)
-        }
-      }
-    })
+    const client = new StoreClient(peers)
+    const startMs = clock.nowMs
     const pauses: number[] = []
     const onProgress = ({ type, detail }: StoreProgress): void => {
       if (type === 'store:pause') {
@@ -333,8 +322,8 @@ describe('StoreClient, if a node fails during a walk', () => {
     }
     const pages = await collect(client.queryPages(CRITERIA, { pageLimit: 2, onProgress }))
     expect(textsOf(pages)).to.deep.equal(['0', '1', '2', '3', '4', '5'])
-    expect(pauses).to.deep.equal(waits)
-    expect(waits).to.deep.equal([1000, 1200, 1440, 1000])
+    expect(pauses).to.deep.equal([1000, 1200, 1440, 1000])
+    expect(clock.nowMs - startMs).to.equal(4640)
     const asked = peers.requests.slice(1, 5).map((request) => query(request).paginationCursor)
     expect(asked.every((cursor) => cursor?.length === 32)).to.equal(true)
   })
@@ -344,9 +333,10 @@ describe('StoreClient, if a node fails during a walk', () => {
       failing(archivePeer(filled(), 'busy'), { 0: status(429) }),
       archivePeer(filled(), 'free')
     ])
-    const sleep = (): Promise<void> => new Promise(() => undefined) // never resolves
-    const [page] = await collect(createStore(peers, { platform: { sleep } }).queryPages(CRITERIA))
+    const startMs = clock.nowMs
+    const [page] = await collect(new StoreClient(peers).queryPages(CRITERIA))
     expect(page?.peerId).to.equal('free')
+    expect(clock.nowMs).to.equal(startMs)
   })
 
   it('omits a rejected cursor from the position of the error', async () => {

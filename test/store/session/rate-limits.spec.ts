@@ -5,37 +5,35 @@ import { StoreClient } from '../../../src/store/index.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { collect } from '../../helpers/collect.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
-import { createStore, type FakePeer, FakePeers } from '../../helpers/fake-peers.ts'
+import { type FakePeer, FakePeers } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC } from '../../helpers/store-peers.ts'
 import { caught } from '../../node/helpers/caught.ts'
 
 describe('StoreClient, if every node is rate limited', () => {
+  const clock = useFakeClock({ mode: 'auto', startMs: 0 })
+
   it('fails immediately if the deadline leaves no time for a pause', async () => {
     const busy = {
       ...archivePeer(new Archive(), 'busy'),
       answer: () => encodeStoreQueryResponse({ requestId: 'N/A', statusCode: 429, messages: [] })
     }
-    const sleep = (): never => expect.fail('it waits')
-    const client = createStore(new FakePeers([busy]), { platform: { sleep } })
+    const client = new StoreClient(new FakePeers([busy]))
     const query = client.query({ contentTopics: [CONTENT_TOPIC] }, { timeoutMs: 400 })
     const error = await caught(collect(query))
     expect(error).to.include({ code: 'ERR_INCOMPLETE_HISTORY' })
     expect(error.cause).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 429 })
+    expect(clock.nowMs).to.equal(0)
   })
 
   it('retries a lookup for half a minute', async () => {
-    let pausedMs = 0
     const busy = {
       ...archivePeer(new Archive(), 'busy'),
       answer: () => encodeStoreQueryResponse({ requestId: 'N/A', statusCode: 429, messages: [] })
     }
-    const sleep = async (ms: number): Promise<void> => {
-      pausedMs += ms
-    }
-    const client = createStore(new FakePeers([busy]), { platform: { sleep } })
+    const client = new StoreClient(new FakePeers([busy]))
     const error = await caught(client.has([new Uint8Array(32)]))
     expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 429 })
-    expect(pausedMs).to.be.within(20_000, 30_000)
+    expect(clock.nowMs).to.be.within(20_000, 30_000)
   })
 })
 

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { parallel, StoreClient, type WalkOptions } from 'waku-light/store'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, hashesOf, messageAt } from '../../helpers/collect.ts'
-import { FakeClock } from '../../helpers/fake-clock.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 import { settle } from '../round-trips.ts'
@@ -23,23 +23,11 @@ const silent = (peerId: string): FakePeer => ({
   answer: ({ signal }) => never(signal)
 })
 
-/** A client whose pauses end when the test ends them. */
-function clientOf(peers: FakePeers) {
-  const pauses: (() => void)[] = []
-  const sleep = (): Promise<void> => new Promise((resolve) => pauses.push(resolve))
-  return {
-    client: new StoreClient(peers, { platform: { sleep } }),
-    endPause: async () => {
-      await settle()
-      pauses.shift()?.()
-      await settle()
-    }
-  }
-}
-
 const askedOf = ({ requests }: FakePeers): string[] => requests.map(({ peerId }) => peerId)
 
 describe('StoreClient, if the first node does not respond', () => {
+  const clock = useFakeClock()
+
   const calls: Record<string, (client: StoreClient) => Promise<unknown>> = {
     query: async (client) => hashesOf(await collect(client.query(CRITERIA))),
     queryHashes: async (client) => hashesOf(await collect(client.queryHashes(CRITERIA))),
@@ -49,11 +37,11 @@ describe('StoreClient, if the first node does not respond', () => {
   for (const [name, call] of Object.entries(calls)) {
     it(`queries a second node after one second, and no third one: ${name}`, async () => {
       const peers = new FakePeers([silent('one'), nodeWith('two'), nodeWith('three')])
-      const { client, endPause } = clientOf(peers)
+      const client = new StoreClient(peers)
       const found = call(client)
-      await settle()
+      await clock.pass(999)
       expect(askedOf(peers)).to.deep.equal(['one'])
-      await endPause()
+      await clock.pass(1)
       expect(askedOf(peers)).to.deep.equal(['one', 'two'])
       expect(await found).to.deep.equal(all)
       expect(askedOf(peers)).to.not.include('three')
@@ -76,9 +64,9 @@ describe('StoreClient, if the first node does not respond', () => {
       },
       nodeWith('two', [])
     ])
-    const { client, endPause } = clientOf(peers)
+    const client = new StoreClient(peers)
     const found = collect(client.query(CRITERIA))
-    await endPause()
+    await clock.pass(1_000)
     expect(askedOf(peers)).to.deep.equal(['one', 'two'])
     answer()
     expect(hashesOf(await found)).to.deep.equal(all)
@@ -86,8 +74,7 @@ describe('StoreClient, if the first node does not respond', () => {
 
   it('accepts an empty page after another second, or if both nodes send one', async () => {
     const peers = new FakePeers([silent('one'), nodeWith('two', [])])
-    const clock = new FakeClock()
-    const client = new StoreClient(peers, { platform: clock.platform })
+    const client = new StoreClient(peers)
     let isDone = false
     const found = collect(client.queryPages(CRITERIA)).finally(() => {
       isDone = true
@@ -113,9 +100,9 @@ describe('StoreClient, if the first node does not respond', () => {
       }
     }
     const peers = new FakePeers([late, broken, nodeWith('three')])
-    const { client, endPause } = clientOf(peers)
+    const client = new StoreClient(peers)
     const found = collect(client.query(CRITERIA))
-    await endPause()
+    await clock.pass(1_000)
     fail()
     expect(hashesOf(await found)).to.deep.equal(all)
     expect(askedOf(peers)).to.deep.equal(['one', 'two', 'three'])
@@ -126,11 +113,11 @@ describe('StoreClient, if the first node does not respond', () => {
       const peers = new FakePeers(
         options.peerId === undefined ? [silent('one')] : [silent('one'), nodeWith('two')]
       )
-      const { client, endPause } = clientOf(peers)
+      const client = new StoreClient(peers)
       const controller = new AbortController()
       const found = collect(client.query(CRITERIA, { ...options, signal: controller.signal }))
       found.catch(() => undefined)
-      await endPause()
+      await clock.pass(1_000)
       expect(askedOf(peers)).to.deep.equal(['one'])
       controller.abort()
     }
@@ -138,9 +125,9 @@ describe('StoreClient, if the first node does not respond', () => {
 
   it('queries one extra node per call, not per walk of parallel()', async () => {
     const peers = new FakePeers([silent('one'), nodeWith('two'), nodeWith('three')])
-    const { client, endPause } = clientOf(peers)
+    const client = new StoreClient(peers)
     const found = collect(client.query(CRITERIA, { pageLimit: 1, strategy: parallel(4) }))
-    await endPause()
+    await clock.pass(1_000)
     expect(hashesOf(await found)).to.deep.equal(all)
     expect(askedOf(peers)).to.not.include('three')
   })

@@ -5,7 +5,8 @@ import { encodeWakuMessage, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
 import { RecentHashes } from '../../../src/store/session/verification.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failureOf, hashesOf, messageAt } from '../../helpers/collect.ts'
-import { createStore, FakePeers } from '../../helpers/fake-peers.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { FakePeers } from '../../helpers/fake-peers.ts'
 import {
   archivePeer,
   beta4Peer,
@@ -42,7 +43,7 @@ const sleep = async (): Promise<void> => undefined
 /** The cause of the error that ends a walk. */
 async function causeOf(peers: FakePeers, options = {}): Promise<unknown> {
   const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
-    collect(createStore(peers, { platform: { sleep } }).queryPages(CRITERIA, options))
+    collect(new StoreClient(peers).queryPages(CRITERIA, options))
   )
   return error.cause
 }
@@ -52,6 +53,8 @@ const two = messageAt(2n, 'two')
 const three = messageAt(3n, 'three')
 
 describe('StoreClient, validation of responses', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('reports each entry that it cannot decode, and continues', async () => {
     const page = await onePage([
       entryOf(one),
@@ -376,6 +379,8 @@ describe('StoreClient, validation of responses', () => {
 })
 
 describe('RecentHashes', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('remembers the last 2,000 hashes', () => {
     const hashAt = (index: number) => Uint8Array.of(...new Uint8Array(30), index >> 8, index)
     const indexes = Array.from({ length: 7_000 }, (_, index) => index)

@@ -5,6 +5,7 @@ import {
   type MessagePage,
   parallel,
   type SourcesPage,
+  StoreClient,
   type StoredMessage,
   sources,
   type WalkStrategy
@@ -12,7 +13,8 @@ import {
 import { walk as plainWalk } from '../../../src/store/walk/walk.ts'
 import { Archive, inHashOrder, STORE_PROTOCOLS, type Stored } from '../../helpers/archive.ts'
 import { hashesOf, messageAt } from '../../helpers/collect.ts'
-import { createStore, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import {
   BASE,
@@ -95,7 +97,7 @@ function setUp(given: Scenario, { isFull = false, hasFaults = false }) {
   )
   return {
     peers,
-    client: createStore(peers, { platform: { sleep: async () => undefined } }),
+    client: new StoreClient(peers),
     criteria,
     held,
     union: inOrder([...all.values()].filter((row) => isMatch(row, criteria)))
@@ -121,6 +123,8 @@ const check = (run: (scenario: Scenario) => Promise<void>, numRuns: number): Pro
   })
 
 describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
+  useFakeClock({ mode: 'auto' })
+
   const cases: Record<string, (given: Scenario) => [WalkStrategy, ...WalkStrategy[]]> = {
     parallel: ({ walks }) => [parallel(walks)],
     'parallel, and a plain walk in turns': ({ walks }) => [parallel(walks), { begin: plainWalk }]
@@ -137,6 +141,8 @@ describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
 })
 
 describe(`strategies, nodes with gaps (seed ${seed}) [long]`, () => {
+  useFakeClock({ mode: 'auto' })
+
   const cases: Record<
     string,
     (given: Scenario) => [WalkStrategy<SourcesPage>, ...WalkStrategy<SourcesPage>[]]

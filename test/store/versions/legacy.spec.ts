@@ -10,7 +10,8 @@ import {
 } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, failureOf, messageAt } from '../../helpers/collect.ts'
-import { createStore, FakePeers } from '../../helpers/fake-peers.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { FakePeers } from '../../helpers/fake-peers.ts'
 import {
   archivePeer,
   beta2Peer,
@@ -33,9 +34,8 @@ const index2 = (value: number) =>
   encodeHistoryIndexBeta2({ digest: new Uint8Array(32).fill(value), receivedTime: 1 })
 
 const beta4 = (...peer: Parameters<typeof beta4Peer>) =>
-  createStore(new FakePeers([beta4Peer(...peer)]), {
-    protocols: [STORE_BETA4],
-    platform: { sleep: async () => undefined } // skips the pause after a 429
+  new StoreClient(new FakePeers([beta4Peer(...peer)]), {
+    protocols: [STORE_BETA4]
   })
 const beta2 = (...peer: Parameters<typeof beta2Peer>) =>
   new StoreClient(new FakePeers([beta2Peer(...peer)]), { protocols: [STORE_BETA2] })
@@ -52,6 +52,8 @@ const endsOf = async (client: StoreClient): Promise<[number, string][]> =>
   ])
 
 describe('STORE_BETA4 [ST-8]', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('sends page size, direction and inclusive times, and repeats the cursor byte for byte', async () => {
     const asked: unknown[] = []
     const client = beta4((query, at) => {
@@ -188,6 +190,8 @@ describe('STORE_BETA4 [ST-8]', () => {
 })
 
 describe('STORE_BETA2 [ST-15]', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('sends only topics, page size and direction, and repeats the cursor byte for byte', async () => {
     const peers = new FakePeers([
       beta2Peer((_query, at) =>
@@ -263,6 +267,8 @@ describe('STORE_BETA2 [ST-15]', () => {
 })
 
 describe('StoreClient, protocols', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('offers only the given versions', async () => {
     const archive = new Archive()
     const peers = new FakePeers([archivePeer(archive)])

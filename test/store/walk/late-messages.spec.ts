@@ -14,7 +14,8 @@ import {
 import { fromBase64, toBase64 } from '../../../src/base/lib/base64url.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, messageAt } from '../../helpers/collect.ts'
-import { createStore, type FakePeer, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { type FakePeer, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import { archivePeer } from '../../helpers/store-peers.ts'
 import { BASE, FAULTS, faultyPeer, TOPICS } from '../random-walks.ts'
@@ -42,9 +43,9 @@ class World {
 
   /** Continues as after a reload. Returns the number of requests. */
   async readOn(options: WalkOptions = {}, onPage = (): boolean => true): Promise<number> {
-    const now = (): number => Number((this.now + this.clockError) / 1_000_000n)
+    Date.now = () => Number((this.now + this.clockError) / 1_000_000n)
     const peers = new FakePeers(this.peers)
-    const store = createStore(peers, { platform: { now, sleep: async () => undefined } })
+    const store = new StoreClient(peers)
     try {
       for await (const page of store.queryPages(this.criteria, {
         ...options,
@@ -69,6 +70,8 @@ class World {
 }
 
 describe(`a position, if messages reach the node late (seed ${seed}) [long]`, () => {
+  useFakeClock({ mode: 'auto' })
+
   const change = fc.record({
     waitS: fc.constantFrom(0, 0, 1, 7, 19, 45, 4_000),
     arriving: fc.array(fc.tuple(fc.constantFrom(-20, -3, 0, 0, 1, 19, 20), fc.nat(2)))
@@ -168,6 +171,8 @@ describe(`a position, if messages reach the node late (seed ${seed}) [long]`, ()
 })
 
 describe('a position that looks back', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('downloads the messages that it remembers in large pages, whatever the page limit', async () => {
     const world = new World()
     world.criteria = { contentTopics: contentTopics.slice(0, 1) }
@@ -183,8 +188,8 @@ describe('a position that looks back', () => {
     const world = new World()
     for (let index = 60; index > 0; index--) world.arrive(BigInt(index))
     world.archive.rows[3]?.message.payload.fill(0)
-    const now = (): number => Number(BASE / 1_000_000n)
-    const store = new StoreClient(new FakePeers(world.peers), { platform: { now } })
+    Date.now = () => Number(BASE / 1_000_000n)
+    const store = new StoreClient(new FakePeers(world.peers))
     const sizes: number[] = []
     let position: string | undefined
     while (sizes.length < 3) {
@@ -229,11 +234,13 @@ describe('a position that looks back', () => {
 })
 
 describe('the position of a page', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('is the same if it is read only after later pages, or from a copy', async () => {
     const world = new World()
     for (let age = 6n; age > 0n; age--) world.arrive(age * SECOND)
-    const platform = { now: () => Number(BASE / 1_000_000n) }
-    const store = createStore(new FakePeers(world.peers), { platform })
+    Date.now = () => Number(BASE / 1_000_000n)
+    const store = new StoreClient(new FakePeers(world.peers))
     const read = () => store.queryPages(world.criteria, { pageLimit: 2 })
     const atOnce: string[] = []
     for await (const { position } of read()) atOnce.push(position)

@@ -18,7 +18,8 @@ import {
   type Stored
 } from '../../helpers/archive.ts'
 import { hashesOf, messageAt } from '../../helpers/collect.ts'
-import { createStore, FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { FakePeers, NETWORK } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import {
   BASE,
@@ -103,6 +104,8 @@ const order = (rows: readonly Stored[], by: (a: Stored, b: Stored) => number, fo
   [...rows].sort((a, b) => by(a, b) * (forward ? 1 : -1)).map(({ hash }) => hash)
 
 describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
+  useFakeClock({ mode: 'auto' })
+
   const check = (
     run: (scenario: Scenario) => Promise<void>,
     numRuns: number,
@@ -126,9 +129,8 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
         const peers = archives.map((archive, index) =>
           faultyPeer(`peer-${index}`, archive, [version.protocol], () => faults.shift())
         )
-        const client = createStore(new FakePeers(peers), {
-          protocols: [version],
-          platform: { sleep: async () => undefined }
+        const client = new StoreClient(new FakePeers(peers), {
+          protocols: [version]
         })
         const messages = await walk(client, given, [undefined, 'peer-1', undefined])
         expect(hashesOf(messages)).to.deep.equal(
@@ -146,10 +148,7 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
         faults.shift()
       )
     )
-    const messages = await walk(
-      createStore(new FakePeers(peers), { platform: { sleep: async () => undefined } }),
-      given
-    )
+    const messages = await walk(new StoreClient(new FakePeers(peers)), given)
     const expected = expectedOf(stored, given)
     expect(hashesOf(messages).sort()).to.deep.equal(expected.map(({ hash }) => hash).sort())
     const times = messages.map(({ timestamp = 0n }) => timestamp)
@@ -171,9 +170,8 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
       const stored = fill([archive], given)
       const faults = given.faults.filter((fault) => fault === undefined || fault === 'broken')
       const peer = faultyPeer('peer', archive, STORE_PROTOCOLS.slice(2), () => faults.shift())
-      const client = createStore(new FakePeers([peer]), {
-        protocols: [STORE_BETA2],
-        platform: { sleep: async () => undefined }
+      const client = new StoreClient(new FakePeers([peer]), {
+        protocols: [STORE_BETA2]
       })
       const messages = await walk(client, given)
       const expected = expectedOf(stored, given)
