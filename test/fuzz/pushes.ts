@@ -10,6 +10,7 @@ import {
   LIGHT_PUSH_2_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL
 } from 'waku-light/wire'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { assertInvariant, waitForCall } from './assertions.ts'
 import { MemoryPeers } from './memory-peers.ts'
 import type { Random } from './random.ts'
@@ -32,6 +33,18 @@ const TEXTS = [
  * @returns the number of frames sent
  */
 export async function fuzzPush(random: Random): Promise<number> {
+  const clock = new FakeClock({ startMs: 1_700_000_000_000, mode: 'auto' }).install()
+  const { random: realRandom } = Math
+  Math.random = () => random.next()
+  try {
+    return await pushSome(random)
+  } finally {
+    Math.random = realRandom
+    clock.uninstall()
+  }
+}
+
+async function pushSome(random: Random): Promise<number> {
   const reason = new Error('aborted by the test')
   let controller = new AbortController()
   let lastId = 'N/A'
@@ -60,17 +73,7 @@ export async function fuzzPush(random: Random): Promise<number> {
     script: () => (isHostile && random.chance(0.7) ? random.pick(SCRIPT_NAMES) : 'honest'),
     onSilence: () => controller.abort(reason)
   })
-  let now = 1_700_000_000_000
-  const client = new LightPushClient(peers, {
-    maxAttempts: MAX_ATTEMPTS,
-    platform: {
-      now: () => now++,
-      random: () => random.next(),
-      sleep: async (ms) => {
-        now += ms
-      }
-    }
-  })
+  const client = new LightPushClient(peers, { maxAttempts: MAX_ATTEMPTS })
   const pushes: Push[] = []
   try {
     for (let count = 1 + random.int(4); count > 0; count--) {

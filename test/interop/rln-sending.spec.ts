@@ -15,6 +15,7 @@ import { waitFor } from '../helpers/wait-for.ts'
 import { Native } from './rln/native.ts'
 import { type Network, startNetwork } from './rln/network.ts'
 
+const { now: realNow } = Date
 const EPOCH_MS = 3_600_000
 const MESSAGE = { contentTopic: '/a/1/b/c', payload: Buffer.from('hello') }
 
@@ -66,14 +67,16 @@ describe('sending with rate limit proofs', () => {
   })
   beforeEach(async () => {
     nowMs += EPOCH_MS
+    Date.now = () => nowMs
     aheadMs = 0
     onStep = undefined
     network = await startNetwork(native, chain, EPOCH_MS / 1000, () => nowMs - aheadMs)
     node = await createLightNode({ serviceNodes: [network.reference.address] })
-    lightPush = new LightPushClient(node, { platform: { now: () => nowMs } })
+    lightPush = new LightPushClient(node)
     await openOutbox(proof)
   })
   afterEach(async () => {
+    Date.now = realNow
     await outbox.close()
     await node.close()
     await network.reference.stop()
@@ -147,6 +150,7 @@ describe('sending with rate limit proofs', () => {
 
   it('waits for the next epoch when the ids of the device are used up', async () => {
     const device = await open({ messageIds: { first: 19, last: 19 } })
+    nowMs += EPOCH_MS // A new counter has no quota in the epoch in which it starts.
     try {
       await outbox.close()
       await openOutbox(device)

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { ClosedError, ConnectionError } from 'waku-light/errors'
 import { LightPushClient, type PushProgress } from 'waku-light/light-push'
 import { failure, failureOf } from '../helpers/collect.ts'
-import { FakeClock } from '../helpers/fake-clock.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
 import { push3Peer } from '../helpers/push-peers.ts'
 
@@ -15,6 +15,8 @@ const closed: FakePeer = {
 }
 
 describe('LightPushClient.push, aborts and the end of a push', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('aborts all attempts if the light node is closed', async () => {
     let reason: unknown
     const hanging: FakePeer = {
@@ -36,16 +38,15 @@ describe('LightPushClient.push, aborts and the end of a push', () => {
   it('resolves after an abort if a node has already rejected the message', async () => {
     const controller = new AbortController()
     const reason = new Error('enough')
-    const sleep = async (_ms: number, signal: AbortSignal): Promise<void> => {
-      controller.abort(reason)
-      await never(signal)
-    }
     const peers = new FakePeers([push3Peer({ statusCode: 500 })])
     const { signal } = controller
-    const { status, attempts, error } = await new LightPushClient(peers, {
-      platform: { sleep }
-    }).push(outgoing, {
-      signal
+    const { status, attempts, error } = await new LightPushClient(peers).push(outgoing, {
+      signal,
+      onProgress: ({ type }) => {
+        if (type === 'light-push:pause') {
+          setTimeout(() => controller.abort(reason), 100)
+        }
+      }
     })
     expect(status).to.equal('failed')
     expect(error).to.equal(reason)
@@ -82,9 +83,7 @@ describe('LightPushClient.push, aborts and the end of a push', () => {
       }
     }
     const peers = new FakePeers([busy, push3Peer({}, 'good')])
-    const { status, attempts } = await new LightPushClient(peers, {
-      platform: new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' }).platform
-    }).push(outgoing, {
+    const { status, attempts } = await new LightPushClient(peers).push(outgoing, {
       redundancy: 2,
       onProgress: ({ type, detail }) => {
         events.push(type)

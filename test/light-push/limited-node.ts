@@ -12,16 +12,21 @@ import {
 import { ReferenceLimiter } from '../../service-node/test/reference-node/limiter.ts'
 import { toDate } from '../../src/base/lib/time.ts'
 import { Archive } from '../helpers/archive.ts'
-import { FakeClock } from '../helpers/fake-clock.ts'
-import { FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
+import type { FakeClock } from '../helpers/fake-clock.ts'
+import { FakePeers, type FakeRequest } from '../helpers/fake-peers.ts'
 import { push3Peer } from '../helpers/push-peers.ts'
+import { usePushClock } from './push-clock.ts'
 
 export const START = 1_700_000_000_000
 
+/** Installs the clock of a {@link LimitedNode} for each test of a suite. */
+export function useNodeClock(): FakeClock {
+  return usePushClock({ startMs: START }, 0.5)
+}
+
 /** A node in simulated time that limits pushes and stores only fresh messages, with real clients. */
 export class LimitedNode {
-  readonly time = new FakeClock({ startMs: START })
-  readonly platform = { ...this.time.platform, random: (): number => 0.5 }
+  readonly time: FakeClock
   readonly peers: FakePeers
   readonly lightPush: LightPushClient
   readonly stored: WakuMessage[] = []
@@ -41,7 +46,8 @@ export class LimitedNode {
   #limiter: { readonly perSecond: number; readonly limiter: ReferenceLimiter } | undefined
 
   /** @param deadNodes - how many other nodes the clients know that cannot be reached */
-  constructor(deadNodes = 0) {
+  constructor(time: FakeClock, deadNodes = 0) {
+    this.time = time
     const node = {
       peerId: 'node',
       protocols: [LIGHT_PUSH_3_PROTOCOL, STORE_QUERY_3_PROTOCOL],
@@ -52,19 +58,19 @@ export class LimitedNode {
       ...push3Peer({}, `dead ${index}`),
       dial: () => Promise.reject(new ConnectionError('down'))
     }))
-    this.peers = new FakePeers([node, ...dead], NETWORK, this.platform)
-    this.lightPush = new LightPushClient(this.peers, { platform: this.platform })
+    this.peers = new FakePeers([node, ...dead])
+    this.lightPush = new LightPushClient(this.peers)
   }
 
   openOutbox(options: OutboxOptions = {}): Promise<Outbox> {
-    const { lightPush, platform } = this
+    const { lightPush, time } = this
     return createOutbox(
-      { lightPush, store: new StoreClient(this.peers, { platform }), storage: memoryStorage() },
+      { lightPush, store: new StoreClient(this.peers), storage: memoryStorage() },
       {
         confirm: 'stored',
-        clock: platform.now,
+        clock: time.now,
         ...options,
-        platform: { ...platform, locks: undefined, createChannel: undefined, ...options.platform }
+        platform: { locks: undefined, createChannel: undefined, ...options.platform }
       }
     )
   }
@@ -96,7 +102,7 @@ export class LimitedNode {
     const { perSecond, startsFull } = this
     if (this.#limiter?.perSecond !== perSecond) {
       const rate = { count: perSecond, periodMs: 1000, startsFull }
-      this.#limiter = { perSecond, limiter: new ReferenceLimiter(rate, this.platform.now) }
+      this.#limiter = { perSecond, limiter: new ReferenceLimiter(rate, this.time.now) }
     }
     if (!this.#limiter.limiter.admit('client')) {
       return { statusCode: 429 }

@@ -2,15 +2,16 @@ import { expect } from 'chai'
 import type { RateLimitProver } from 'waku-light/light-push'
 import type { OutboxEntry } from 'waku-light/outbox'
 import { text } from '../extras/outbox/world.ts'
-import { LimitedNode, START } from './limited-node.ts'
+import { LimitedNode, START, useNodeClock } from './limited-node.ts'
 
 describe('the option proof', () => {
+  const time = useNodeClock()
   const waitUntilMs = START + 100_000
   let node: LimitedNode
   let proofs: number
 
   beforeEach(() => {
-    node = new LimitedNode()
+    node = new LimitedNode(time)
     proofs = 0
   })
 
@@ -134,7 +135,7 @@ describe('the option proof', () => {
     }
 
     it('keeps some of the smallest quota while one node refuses proofs and another is down', async () => {
-      node = new LimitedNode(1)
+      node = new LimitedNode(time, 1)
       node.checkProof = () => false
       expect((await enqueue(proof)).at(-1)?.detail).to.contain('clock')
       expect(proofs).to.be.within(2, 12)

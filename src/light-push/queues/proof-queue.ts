@@ -1,6 +1,6 @@
+import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { Semaphore } from '../../base/lib/async/concurrency.ts'
 import type { Deadline } from '../../base/lib/async/deadline.ts'
-import type { Clock } from '../../base/peers/limits/rate-limit.ts'
 import { prepareProver, type RateLimitProver } from '../proof.ts'
 import { PushLine } from './push-line.ts'
 import { SharedPause } from './shared-pause.ts'
@@ -10,7 +10,6 @@ const QUICK_PROOF_MS = 1_000
 
 /** Where the pushes of one client wait for the prover, so that their timestamps do not age in its own queue. */
 export class ProofQueue extends PushLine {
-  readonly #clock: Clock
   /** Keeps a passing push and the first of the main line from using the prover at the same time. */
   readonly #prover = new Semaphore(1, Infinity)
   readonly #quotaPauses = new WeakMap<object, SharedPause>()
@@ -18,14 +17,13 @@ export class ProofQueue extends PushLine {
   #proofsMs: readonly number[] = []
   #provedAtMs = -Infinity
 
-  constructor(clock: Clock) {
+  constructor() {
     super(1)
-    this.#clock = clock
   }
 
   /** Where pushes wait until a prover has a new quota. */
   quotaPauseOf(prover: object = this): SharedPause {
-    const pause = this.#quotaPauses.get(prover) ?? new SharedPause(this.#clock.sleep)
+    const pause = this.#quotaPauses.get(prover) ?? new SharedPause()
     this.#quotaPauses.set(prover, pause)
     return pause
   }
@@ -66,9 +64,9 @@ export class ProofQueue extends PushLine {
     if ((this.#proofsMs[0] ?? Infinity) < QUICK_PROOF_MS && prover?.prepare === undefined) {
       this.leave(push)
     }
-    const startedAtMs = this.#clock.now()
+    const startedAtMs = monotonicNow()
     const message = await encode()
-    this.#provedAtMs = this.#clock.now()
+    this.#provedAtMs = monotonicNow()
     this.#proofsMs = [this.#provedAtMs - startedAtMs, ...this.#proofsMs.slice(0, 1)]
     line.renew()
     this.leave(push)

@@ -1,16 +1,12 @@
 import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { SharedTask } from '../../base/lib/async/concurrency.ts'
+import { delay } from '../../base/lib/async/deadline.ts'
 import { takePlace } from '../../base/peers/limits/pace.ts'
-import type { Clock } from '../../base/peers/limits/rate-limit.ts'
 
 /** A pause that ends when the first of its pushes wants to go on. They then do so together, and keep their order. */
 export class SharedPause {
-  readonly #task: SharedTask<void>
+  readonly #task = new SharedTask<void>((signal) => delay(this.#pause.ms, signal))
   #pause = { ms: 0, untilMs: 0, place: 0 }
-
-  constructor(sleep: Clock['sleep']) {
-    this.#task = new SharedTask((signal) => sleep(this.#pause.ms, signal))
-  }
 
   /** How long the pause will last, in milliseconds. Undefined if no push pauses. */
   get leftMs(): number | undefined {

@@ -11,8 +11,14 @@ import { scriptStore } from '../../helpers/scripted-clients.ts'
 import { text, World } from './world.ts'
 
 describe('createOutbox over a LightPushClient', () => {
+  let world: World
+  beforeEach(() => {
+    world = new World()
+    world.clock.install()
+  })
+  afterEach(() => world.clock.uninstall())
+
   async function play(answers: ('lost' | 'good' | 'late')[], options: OutboxOptions = {}) {
-    const world = new World()
     let stateAtWrite: string | undefined
     const good = push3Peer()
     const peers = new FakePeers([
@@ -29,10 +35,9 @@ describe('createOutbox over a LightPushClient', () => {
     ])
     const { store, storage } = world.components()
     const now = (): number => world.clock.nowMs
-    const sleep = (ms: number, signal: AbortSignal) => world.clock.sleep(ms, signal)
     const outbox = await createOutbox(
       {
-        lightPush: new LightPushClient(peers, { platform: { now, sleep } }),
+        lightPush: new LightPushClient(peers),
         store: store && scriptStore(store),
         storage
       },

@@ -1,11 +1,12 @@
 import { expect } from 'chai'
 import type { Outbox } from 'waku-light/outbox'
-import { LimitedNode } from '../../light-push/limited-node.ts'
+import { LimitedNode, useNodeClock } from '../../light-push/limited-node.ts'
 import { text } from './world.ts'
 
 describe('an outbox with many messages', () => {
   let outbox: Outbox
   afterEach(() => outbox.close())
+  const time = useNodeClock()
 
   for (const [perSecond, ordered, topics] of [
     [5, true, 1],
@@ -13,7 +14,7 @@ describe('an outbox with many messages', () => {
     [Infinity, true, 200]
   ] as const) {
     it(`confirms 1,000 in 150 requests: ${perSecond} a second, ordered: ${ordered}, ${topics} topics [slow]`, async () => {
-      const node = Object.assign(new LimitedNode(), { perSecond })
+      const node = Object.assign(new LimitedNode(time), { perSecond })
       outbox = await node.openOutbox()
       for (let index = 0; index < 1000; index++) {
         await outbox.enqueue(text(`${index}`, `/app/1/${index % topics}/plain`), { ordered })
@@ -31,7 +32,7 @@ describe('an outbox with many messages', () => {
     [true, undefined, 8]
   ] as const) {
     it(`sends ${count} in 8 round trips with ordered: ${ordered}, maxConcurrent: ${maxConcurrent}`, async () => {
-      const node = Object.assign(new LimitedNode(), { perSecond: Infinity })
+      const node = Object.assign(new LimitedNode(time), { perSecond: Infinity })
       outbox = await node.openOutbox({ maxConcurrent })
       for (let index = 0; index < 100; index++) {
         await outbox.enqueue(text(`${index}`), { ordered })

@@ -1,9 +1,12 @@
 import { expect } from 'chai'
+import { LightPushClient } from 'waku-light/light-push'
 import { Semaphore } from '../../../src/base/lib/async/concurrency.ts'
 import { text } from '../../extras/outbox/world.ts'
-import { LimitedNode, START } from '../limited-node.ts'
+import { LimitedNode, START, useNodeClock } from '../limited-node.ts'
 
 describe('LightPushClient.push at a node with a rate limit', () => {
+  const time = useNodeClock()
+
   for (const [count, perSecond, roundTripMs, deadNodes, timeoutMs, startsFull] of [
     [200, 5, 2, 0, 60_000, true],
     [200, 5, 150, 0, 60_000, true],
@@ -15,7 +18,11 @@ describe('LightPushClient.push at a node with a rate limit', () => {
     [100, 1, 50, 0, 150_000, true]
   ] as const) {
     it(`gets ${count} pushes stored at ${perSecond} a second${startsFull ? '' : ' since a restart'}, ${roundTripMs} ms away, beside ${deadNodes} dead nodes`, async () => {
-      const node = Object.assign(new LimitedNode(deadNodes), { perSecond, roundTripMs, startsFull })
+      const node = Object.assign(new LimitedNode(time, deadNodes), {
+        perSecond,
+        roundTripMs,
+        startsFull
+      })
       const pushes = Array.from({ length: count }, () =>
         node.lightPush.push(text('x'), { timeoutMs })
       )
@@ -30,7 +37,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   }
 
   it('counts a 429 as an attempt if the app limits the attempts', async () => {
-    const node = Object.assign(new LimitedNode(), { perSecond: 0 })
+    const node = Object.assign(new LimitedNode(time), { perSecond: 0 })
     const { attempts } = await node.finish(node.lightPush.push(text('x'), { maxAttempts: 2 }))
     expect(attempts).to.have.length(2)
   })
@@ -41,7 +48,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
     ["a message with the caller's timestamp", { timestamp: new Date(START) }, 0, 'published']
   ] as const) {
     it(`ends ${name} as ${status} if the node is busy for 40 s`, async () => {
-      const node = Object.assign(new LimitedNode(), { perSecond: 0, lostAnswers })
+      const node = Object.assign(new LimitedNode(time), { perSecond: 0, lostAnswers })
       node.time.after(40_000, () => Object.assign(node, { perSecond: 5 }))
       const result = await node.finish(
         node.lightPush.push({ ...text('x'), ...fields }, { timeoutMs: 60_000 })
@@ -52,7 +59,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   }
 
   it('gives a message that no node has a new timestamp when it grows too old', async () => {
-    const node = Object.assign(new LimitedNode(), { perSecond: 0 })
+    const node = Object.assign(new LimitedNode(time), { perSecond: 0 })
     node.time.after(40_000, () => Object.assign(node, { perSecond: 5 }))
     const prepared: unknown[] = []
     const result = await node.finish(
@@ -68,7 +75,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   })
 
   it('makes one more proof for that at most', async () => {
-    const node = Object.assign(new LimitedNode(), { perSecond: 0 })
+    const node = Object.assign(new LimitedNode(time), { perSecond: 0 })
     let proofs = 0
     const proof = () => Uint8Array.of(++proofs)
     const result = await node.finish(node.lightPush.push(text('x'), { timeoutMs: 300_000, proof }))
@@ -78,7 +85,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
 
   for (const prepare of [undefined, async () => undefined]) {
     it(`makes no proof that has no time left, ${prepare ? 'with' : 'without'} prepare`, async () => {
-      const node = new LimitedNode()
+      const node = new LimitedNode(time)
       const worker = new Semaphore(1, Infinity)
       let proofs = 0
       const prove = async () => {
@@ -104,7 +111,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   }
 
   it('does not take a first proof that includes a warm-up for the usual one', async () => {
-    const node = new LimitedNode()
+    const node = new LimitedNode(time)
     let proofs = 0
     const proof = () => node.time.sleep(proofs++ === 0 ? 4_500 : 100).then(() => Uint8Array.of(1))
     const push = () => node.lightPush.push(text('x'), { timeoutMs: 10_000, proof })
@@ -113,7 +120,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   })
 
   it('learns no rate from a client that was idle', async () => {
-    const node = Object.assign(new LimitedNode(), { perSecond: Infinity })
+    const node = Object.assign(new LimitedNode(time), { perSecond: Infinity })
     const push = () => node.lightPush.push(text('x'))
     await Promise.all([push(), node.pass(4_000)])
     node.perSecond = 0
@@ -126,12 +133,11 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   })
 
   it('does not send a message that became too old during the dial, but stamps it anew if it has no proof', async () => {
-    const node = Object.assign(new LimitedNode(), { dialMs: 21_000 })
-    const proved = await node.finish(
-      node.lightPush.push(text('x'), { proof: () => Uint8Array.of(1) })
-    )
+    const node = Object.assign(new LimitedNode(time), { dialMs: 21_000 })
+    const patient = new LightPushClient(node.peers, { attemptTimeoutMs: 30_000 })
+    const proved = await node.finish(patient.push(text('x'), { proof: () => Uint8Array.of(1) }))
     expect([proved.status, node.counts.pushes]).to.deep.equal(['failed', 0])
-    const { status, timestamp } = await node.finish(node.lightPush.push(text('x')))
+    const { status, timestamp } = await node.finish(patient.push(text('x')))
     expect(status).to.equal('published')
     expect(node.stored.map((message) => message.timestamp)).to.deep.equal([timestamp])
   })
@@ -139,7 +145,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   for (const aheadMs of [5_000, 15_000, -15_000]) {
     for (const dialMs of [0, 6_000]) {
       it(`gets a burst stored in order if the node's clock is ${aheadMs} ms ahead, and a dial takes ${dialMs} ms`, async () => {
-        const node = Object.assign(new LimitedNode(), { perSecond: 1, aheadMs, dialMs })
+        const node = Object.assign(new LimitedNode(time), { perSecond: 1, aheadMs, dialMs })
         node.time.after(1, () => Object.assign(node, { dialMs: 0 }))
         const pushes = Array.from({ length: 20 }, () => node.lightPush.push(text('x')))
         const times = (await node.finish(Promise.all(pushes))).map(({ timestamp }) => timestamp)
@@ -149,7 +155,7 @@ describe('LightPushClient.push at a node with a rate limit', () => {
   }
 
   it('gives the places of aborted pushes to later ones', async () => {
-    const node = Object.assign(new LimitedNode(), { perSecond: Infinity })
+    const node = Object.assign(new LimitedNode(time), { perSecond: Infinity })
     const controller = new AbortController()
     const { signal } = controller
     const aborted = Promise.allSettled(

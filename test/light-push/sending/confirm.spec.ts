@@ -7,10 +7,10 @@ import { LIGHT_PUSH_3_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { DERIVED } from '../../../src/base/lib/checks.ts'
 import { Archive } from '../../helpers/archive.ts'
 import { failureOf } from '../../helpers/collect.ts'
-import { FakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
 import { push3Peer } from '../../helpers/push-peers.ts'
 import { scriptStore } from '../../helpers/scripted-clients.ts'
+import { Stopwatch, usePushClock } from '../push-clock.ts'
 
 const NOW = 1_700_000_000_123
 const SLACK = 30_000_000_000n
@@ -44,14 +44,21 @@ function storeOf(...script: (boolean | Error)[]): Store & { readonly asked: Aske
 }
 
 async function push(peer: FakePeer, store: Store, options: PushOptions = {}) {
-  const clock = new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
+  const watch = new Stopwatch()
+  const has: Has = (...args) => {
+    watch.lap()
+    return store.has(...args)
+  }
   const peers = new FakePeers([peer])
-  const client = new LightPushClient(peers, { store: scriptStore(store), platform: clock.platform })
+  const client = new LightPushClient(peers, { store: scriptStore({ has }) })
   const result = await client.push(outgoing, { confirm: 'stored', ...options })
-  return { ...result, waits: clock.pauses, requests: peers.requests }
+  watch.lap()
+  return { ...result, waits: watch.waits, requests: peers.requests }
 }
 
 describe("LightPushClient.push, confirm: 'stored'", () => {
+  usePushClock({ startMs: NOW, mode: 'auto' })
+
   it('reports true once a store node has the message', async () => {
     const store = storeOf(false, true)
     const { status, stored, messageHash, timestamp = 0n, waits } = await push(push3Peer(), store)
@@ -103,9 +110,8 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
 
   async function pushTo(...archives: Archive[]) {
     const peers = new FakePeers(archives.map((archive, index) => fullNode(`${index}`, archive)))
-    const { platform } = new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
-    const store = new StoreClient(peers, { platform })
-    const client = new LightPushClient(peers, { store, platform })
+    const store = new StoreClient(peers)
+    const client = new LightPushClient(peers, { store })
     const { status, stored } = await client.push(message, { confirm: 'stored' })
     const asked = peers.requests.filter(({ protocol }) => protocol === STORE_QUERY_3_PROTOCOL)
     return { status, stored, asked: [...new Set(asked.map(({ peerId }) => peerId))] }
@@ -157,7 +163,7 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
 
   it('is unknown if the deadline or an abort interrupts a lookup', async () => {
     const hanging: Store = { has: (_hashes, { signal } = {}) => never(signal!) }
-    const late = await push(push3Peer(), hanging, { timeoutMs: 20 })
+    const late = await push(push3Peer(), hanging, { timeoutMs: 520 }) // 20 ms after the first pause
     expect(late).to.include({ status: 'unknown', stored: 'unknown' })
     expect(late.error).to.deep.include({ code: 'ERR_TIMEOUT' })
     const controller = new AbortController()

@@ -9,10 +9,10 @@ import {
   decodeWakuMessage,
   LIGHT_PUSH_3_PROTOCOL
 } from 'waku-light/wire'
-import { FakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, type FakeRequest } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import { push2Peer, push3Peer } from '../../helpers/push-peers.ts'
+import { usePushClock } from '../push-clock.ts'
 
 const raise = (error: Error) => (): never => {
   throw error
@@ -106,6 +106,8 @@ function messageOf({ protocol, bytes }: FakeRequest): Uint8Array {
 }
 
 describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
+  const clock = usePushClock({ startMs: 1_700_000_000_123, mode: 'auto' })
+
   it('never exceeds its attempts, and never reports more than it knows [RE-1] [long]', () =>
     fc.assert(
       fc.property(
@@ -117,9 +119,8 @@ describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
         async (scripts, maxAttempts, redundancy, retry, payload) => {
           const nodes = scripts.map((given, index) => new Scripted(`peer-${index}`, given))
           const peers = new FakePeers(nodes.map(({ peer }) => peer))
-          const startMs = 1_700_000_000_123
-          const clock = new FakeClock({ startMs, mode: 'auto' })
-          const client = new LightPushClient(peers, { platform: clock.platform, maxAttempts })
+          const startMs = clock.now()
+          const client = new LightPushClient(peers, { maxAttempts })
           const result = await client.push(
             { contentTopic: '/app/22/a/proto', payload },
             { redundancy, retry }

@@ -1,10 +1,10 @@
 import { hasErrorCode, LimitExceededError, type RemoteStatusError } from '../../../errors.ts'
-import { monotonicNow, toMonotonic } from '../../lib/async/clock.ts'
-import { type Caller, Deadline, delay } from '../../lib/async/deadline.ts'
+import { monotonicNow } from '../../lib/async/clock.ts'
+import { type Caller, Deadline } from '../../lib/async/deadline.ts'
 import type { Resolvers } from '../../lib/async/resolvers.ts'
 import { isRateLimit } from '../../lib/verdict.ts'
 import { LARGE_BYTES } from '../transport/link.ts'
-import { type Clock, RateLimit } from './rate-limit.ts'
+import { RateLimit } from './rate-limit.ts'
 import { SizeLimit } from './size-limit.ts'
 
 /** Requests at a time until the node has shown that it takes more. All of them may be refused. */
@@ -92,7 +92,7 @@ export class Pace {
   readonly sizeLimit = new SizeLimit()
   readonly #maxRunning: number
   readonly #maxWaiting: number
-  readonly #limit: RateLimit
+  readonly #limit = new RateLimit()
   /** By place. */
   readonly #queue: Request[] = []
   readonly #running = new Map<Turn, Request>()
@@ -105,10 +105,9 @@ export class Pace {
   #renewedAtMs = -Infinity
   #answeredAtMs = -Infinity
 
-  constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
+  constructor(maxRunning: number, maxWaiting: number) {
     this.#maxRunning = maxRunning
     this.#maxWaiting = maxWaiting
-    this.#limit = new RateLimit({ now: toMonotonic(clock?.now), sleep: clock?.sleep ?? delay })
   }
 
   /** Requests that have their turn. */

@@ -1,4 +1,6 @@
 import { backoffMs } from '../../lib/async/backoff.ts'
+import { monotonicNow } from '../../lib/async/clock.ts'
+import { delay } from '../../lib/async/deadline.ts'
 
 /** The pauses after "too many requests". They grow slowly, so that they end soon after the node takes requests again. */
 const PAUSES = { minBackoffMs: 1_000, maxBackoffMs: 30_000, growth: 1.2 }
@@ -18,20 +20,11 @@ const MAX_GAP_MS = 2_000
 /** The gap halves in this time, because the limit may be higher than it seemed. */
 const HALF_LIFE_MS = 10_000
 
-/** The time and timers, which tests replace. */
-export interface Clock {
-  /** Monotonic, in milliseconds. */
-  readonly now: () => number
-  /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
-}
-
 /**
  * Learns a node's rate limit from its answers, since a refusal does not say when to come back. After one, single requests probe with
  * growing pauses. When the node answers again, requests are spaced by the rate that it has kept.
  */
 export class RateLimit {
-  readonly #clock: Clock
   /** When the latest requests were answered, oldest first. */
   readonly #answers: number[] = []
   /** Pauses in a row; 0 unless the node refuses requests. */
@@ -44,13 +37,9 @@ export class RateLimit {
   #waitingSinceMs = 0
   #sleeping: AbortController | undefined
 
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
   /** How long the next request has to wait, in milliseconds. */
   get waitMs(): number {
-    const waitedMs = this.#clock.now() - this.#waitingSinceMs
+    const waitedMs = monotonicNow() - this.#waitingSinceMs
     return Math.max(0, this.#waitMs - waitedMs)
   }
 
@@ -80,7 +69,7 @@ export class RateLimit {
           callback()
         }
       }
-      this.#clock.sleep(this.waitMs, signal).then(wake, () => {})
+      delay(this.waitMs, signal).then(wake, () => {})
     }
   }
 
@@ -92,7 +81,7 @@ export class RateLimit {
   /** Records that a request starts. */
   start(minGapMs = 0): void {
     const busyUntilMs = Math.max(this.#answers.at(-1) ?? 0, this.#waitingSinceMs + this.#waitMs)
-    if (this.#clock.now() - busyUntilMs > IDLE_MS) {
+    if (monotonicNow() - busyUntilMs > IDLE_MS) {
       this.#answers.length = 0
     }
     this.#isProbing = this.#pauses > 0
@@ -107,7 +96,7 @@ export class RateLimit {
   /** Counts a request that was answered. */
   count(): void {
     const answers = this.#answers
-    const nowMs = this.#clock.now()
+    const nowMs = monotonicNow()
     answers.push(nowMs)
     while (this.#pauses === 0 && (answers[0] ?? nowMs) < nowMs - MEMORY_MS) {
       answers.shift()
@@ -121,7 +110,7 @@ export class RateLimit {
    */
   accept(isLatest: boolean): void {
     if (this.#pauses > 0 && (this.#isProbing || isLatest)) {
-      const nowMs = this.#clock.now()
+      const nowMs = monotonicNow()
       const [first = nowMs] = this.#answers
       const gapMs = (GAP_SHARE * (nowMs - first)) / (this.#answers.length - 1)
       this.#gapMs = gapMs > 0 ? Math.min(MAX_GAP_MS, gapMs) : 1
@@ -140,13 +129,13 @@ export class RateLimit {
   }
 
   get #currentGapMs(): number {
-    const ageMs = this.#clock.now() - this.#acceptedAtMs
+    const ageMs = monotonicNow() - this.#acceptedAtMs
     return Math.floor(this.#gapMs * 2 ** (-ageMs / HALF_LIFE_MS))
   }
 
   #wait(ms: number): void {
     this.#waitMs = ms
-    this.#waitingSinceMs = this.#clock.now()
+    this.#waitingSinceMs = monotonicNow()
     this.cancelCall()
   }
 }

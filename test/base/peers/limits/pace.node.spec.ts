@@ -2,25 +2,25 @@ import { expect } from 'chai'
 import { Deadline } from '../../../../src/base/lib/async/deadline.ts'
 import { Pace, type Ticket, type Turn } from '../../../../src/base/peers/limits/pace.ts'
 import { RemoteStatusError } from '../../../../src/errors.ts'
-import { FakeClock } from '../../../helpers/fake-clock.ts'
+import { useFakeClock } from '../../../helpers/fake-clock.ts'
 import { caught } from '../../../node/helpers/caught.ts'
 
 const BUSY = new RemoteStatusError({ statusCode: 429, statusDesc: '', requestId: '', peerId: '' })
 
-function setUp(maxWaiting = Infinity) {
-  const time = new FakeClock({ startMs: 1_000_000 })
-  const clock = { now: () => time.nowMs, sleep: time.sleep.bind(time) }
-  const pace = new Pace(32, maxWaiting, clock)
-  const turns: Turn[] = []
-  const add = (count: number, ticket: Ticket = {}): void => {
-    for (let index = 0; index < count; index++) {
-      pace.enter(ticket).then((turn) => turns.push(turn), expect.fail)
-    }
-  }
-  return { time, pace, turns, add, pass: (ms = 0) => time.runUntil(time.nowMs + ms) }
-}
-
 describe('Pace', () => {
+  const time = useFakeClock({ startMs: 1_000_000 })
+
+  function setUp(maxWaiting = Infinity) {
+    const pace = new Pace(32, maxWaiting)
+    const turns: Turn[] = []
+    const add = (count: number, ticket: Ticket = {}): void => {
+      for (let index = 0; index < count; index++) {
+        pace.enter(ticket).then((turn) => turns.push(turn), expect.fail)
+      }
+    }
+    return { pace, turns, add, pass: (ms = 0) => time.pass(ms) }
+  }
+
   it('pauses longer after each 429 in a row, and counts several during one pause only once [RE-8]', async () => {
     const { pace, pass } = setUp()
     const pauses: number[] = []
@@ -41,7 +41,7 @@ describe('Pace', () => {
   })
 
   it('does not wait longer if the clock is set back [RE-9]', () => {
-    const { pace, time } = setUp()
+    const { pace } = setUp()
     pace.report(BUSY)
     time.nowMs -= 500_000
     expect(pace.retryAfterMs).to.equal(1000)
