@@ -5,7 +5,6 @@ import { STORE_BETA2_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } fr
 import { Archive } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
-import { createStore } from '../helpers/fake-peers.ts'
 import { CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { assertInvariant, waitForCall } from './assertions.ts'
 import { forgeResponse } from './forge-response.ts'

@@ -97,7 +97,7 @@ export class FakeClock {
     await promise
   }
 
-  /** A client's `platform` option. Its `random` makes every random pause as long as possible. */
+  /** The filter client's `platform` option. Its `random` makes every random pause as long as possible. */
   readonly platform = { now: this.now, sleep: this.sleep, random: (): number => 1 }
 
   /** Like `setTimeout`, but returns a function that clears the timer. A timer of more than 24 days never fires. */

@@ -8,10 +8,9 @@ import {
 import { StoreClient, type StoreClientInit } from 'waku-light/store'
 import { Listeners } from '../../src/base/lib/listeners.ts'
 import { Pace } from '../../src/base/peers/limits/pace.ts'
-import type { Clock } from '../../src/base/peers/limits/rate-limit.ts'
 import { serviceOf } from '../../src/base/peers/model/peer.ts'
 import type { ConnectionChange, PushHost } from '../../src/base/peers/push-host.ts'
-import type { ServicePeer } from '../../src/base/peers/service-peers.ts'
+import type { OwnPush, ServicePeer } from '../../src/base/peers/service-peers.ts'
 
 type ExchangeRequest = Parameters<ServicePeers['request']>[1]
 type ExchangeReply = Awaited<ReturnType<ServicePeers['request']>>
@@ -89,6 +88,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
   /** The listeners of `onChange`. */
   readonly changes = new Listeners<void>()
   readonly connectionChanges = new Listeners<ConnectionChange>()
+  readonly ownPushes = new Listeners<OwnPush>()
   readonly pushHost = {
     connectedPeers: [],
     open: async () => true,

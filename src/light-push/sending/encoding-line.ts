@@ -8,9 +8,6 @@ import type { PushOptions, PushSettings } from '../options.ts'
 import type { PushResult } from '../result.ts'
 import type { Draft } from './encoded-message.ts'
 
-/** For each light node, the topics on which a push waits for its codec. All clients of the node share them. */
-const LINES = /* @__PURE__ */ new WeakMap<object, Map<string, Semaphore>>()
-
 interface WaitingPush {
   readonly contentTopic: string
   readonly draft: Draft | Promise<Draft>
@@ -28,7 +25,7 @@ export async function startInOrder(
   settings: PushSettings,
   { contentTopic, draft, options, start }: WaitingPush
 ): Promise<PushResult> {
-  const lines = LINES.get(settings.queue) ?? new Map<string, Semaphore>()
+  const lines = settings.queue.encodingLines
   if (!isPromise(draft) && !lines.has(contentTopic)) {
     return await start(draft, options)
   }
@@ -36,7 +33,7 @@ export async function startInOrder(
   const { signal, timeoutMs = settings.given.timeoutMs } = options
   const deadline = Deadline.start('push', { signal, timeoutMs }, settings.timeoutMs, closing)
   const line = lines.get(contentTopic) ?? new Semaphore(1, Infinity)
-  LINES.set(settings.queue, lines.set(contentTopic, line))
+  lines.set(contentTopic, line)
   let pushing: Promise<PushResult>
   try {
     await line.enter(deadline)

@@ -6,7 +6,7 @@ import { isBytes } from '../../base/lib/checks.ts'
 import type { Internals } from '../../base/lib/own-client.ts'
 import { earlier } from '../../base/lib/ranges.ts'
 import { messageHash as hashOf, type StoredMessage } from '../../base/message/message.ts'
-import { type OwnPush } from '../../base/peers/own-pushes.ts'
+import type { OwnPush } from '../../base/peers/service-peers.ts'
 import type { FollowWindow } from './follow-window.ts'
 
 /** A query for news may always start this far before the newest message, in nanoseconds. */

@@ -6,7 +6,6 @@ import { internalsOf } from '../../base/lib/own-client.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { onConnect } from '../../base/peers/on-connect.ts'
-import { type OwnPush, onOwnPush } from '../../base/peers/own-pushes.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { ProgressEvent } from '../../options.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -180,12 +179,12 @@ async function* run(init: FollowInit, start: StartingPoint): Delivery {
     return await pause
   }
 
-  const expectOwn = (push: OwnPush): void => {
+  const stopExpecting = servicePeers.ownPushes.add((push) => {
     if (requests.hasTopicsOf(push) && news.addOwn(push)) {
       schedule.onPush()
     }
-  }
-  onOwnPush(servicePeers, expectOwn, ended.signal)
+  })
+  ended.signal.addEventListener('abort', stopExpecting) // The app may never ask for the next message.
   const stopWatching = onConnect(servicePeers, (count) => {
     nodes.noteConnect()
     if (count === 1 && nodes.shards.length > 0) {
@@ -217,6 +216,7 @@ async function* run(init: FollowInit, start: StartingPoint): Delivery {
       }
     }
   } finally {
+    stopExpecting()
     stopWatching()
     ended.abort()
     ended.close()

@@ -367,8 +367,8 @@ describe('Resume.follow', () => {
     let connect = (): void => {}
     const node = {
       servicePeers: world.peers,
-      onConnectionChange: (listener: (change: { connected: boolean }) => void) => {
-        connect = () => listener({ connected: true })
+      onConnectionChange: (listener: (change: { peerId: string; connected: boolean }) => void) => {
+        connect = () => listener({ peerId: 'other', connected: true })
         return () => {}
       }
     }
