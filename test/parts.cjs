@@ -16,7 +16,7 @@ exports.PARTS = [
   },
   {
     name: 'exports and errors',
-    paths: ['test/api/', 'test/components', 'test/errors', 'test/first-mistakes']
+    paths: ['test/api/', 'test/components', 'test/errors', 'test/first-mistakes', 'test/own-parts']
   },
   {
     name: 'filter',

@@ -147,6 +147,13 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
     expect(offered.filter(({ summary }) => summary === '')).to.deep.equal([])
   })
 
+  it('offers nothing on the service peers of a light node', () => {
+    const offered = complete(`import type { LightNode } from 'waku-light/node'
+      declare const node: LightNode
+      node.servicePeers.|request`)
+    expect(offered.map(({ name }) => name)).to.deep.equal(['Symbol'])
+  })
+
   it('is protected by a lint rule against a brace right after a tag', async () => {
     const tags = ['@throws {@link A} if', '@returns { a, b }', '@exception\n * { @link A}']
     const eslint = new ESLint()
