@@ -21,22 +21,26 @@ interface Parts {
   filter: FilterClient
 }
 
-type Disguise = (part: any, method: string) => any
+type Disguise = (part: object, method: string) => object
 
 const criteria = { contentTopics: [TOPIC] }
 const codec = text()
 
+const bound = (part: object, method: string) => Reflect.get(part, method).bind(part)
+
 /** Ways to put an app's own code between the library and a part. */
 const WRAPPERS: Record<string, Disguise> = {
-  'a mock': (part, method) => ({ [method]: part[method].bind(part) }),
-  'a copy': (part, method) => ({ ...part, [method]: part[method].bind(part) }),
+  'a mock': (part, method) => ({ [method]: bound(part, method) }),
+  'a copy': (part, method) => ({ ...part, [method]: bound(part, method) }),
   'an heir with its own method': (part, method) =>
-    Object.create(part, { [method]: { value: part[method].bind(part) } }),
+    Object.create(part, { [method]: { value: bound(part, method) } }),
   'a proxy that replaces a method': (part, method) =>
-    new Proxy(part, { get: (_, name) => (name === method ? part[method].bind(part) : part[name]) })
+    new Proxy(part, {
+      get: (_, name) => (name === method ? bound(part, method) : Reflect.get(part, name))
+    })
 }
 
-const PROXIES: Record<string, (client: any) => any> = {
+const PROXIES: Record<string, (client: object) => object> = {
   "Vue's state": (client) => reactive({ client }).client,
   "Valtio's state": (client) => proxy({ client }).client,
   "Valtio's state, with ref()": (client) => proxy({ client: ref(client) }).client,
@@ -178,11 +182,11 @@ describe('the parts that an app passes to the library', () => {
 
   for (const [kind, keep] of Object.entries(PROXIES)) {
     it(`may be in ${kind}`, async () => {
-      const { store, lightPush, filter } = createParts()
-      await expectToWork(
-        { node, store: keep(store), lightPush: keep(lightPush), filter: keep(filter) },
-        kind
-      )
+      const parts = createParts()
+      for (const name of Object.keys(METHODS) as (keyof typeof METHODS)[]) {
+        Object.assign(parts, { [name]: keep(parts[name]) })
+      }
+      await expectToWork(parts, kind)
     })
   }
 

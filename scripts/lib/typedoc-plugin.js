@@ -20,6 +20,7 @@ export function load(app) {
   app.converter.on('resolveBegin', ({ project }) => {
     nameParameters(project)
     removeStringTags(project)
+    hideServicePeers(project)
   })
   app.converter.on(
     'resolveEnd',
@@ -64,6 +65,18 @@ function removeStringTags(project) {
   for (const accessor of project.getReflectionsByKind(ReflectionKind.Accessor)) {
     if (accessor.name === '[toStringTag]') project.removeReflection(accessor)
   }
+}
+
+/**
+ * Removes the members of `ServicePeers`, which is opaque to apps.
+ * @param {ProjectReflection} project
+ */
+function hideServicePeers(project) {
+  const opaque = project.getChildByName(['index', 'ServicePeers'])
+  const managed = project.getChildByName(['index', 'ManagedServicePeers'])
+  const inherited = managed.children.filter(({ flags }) => flags.isInherited)
+  for (const member of [...opaque.children, ...inherited]) project.removeReflection(member)
+  opaque.extendedTypes = undefined
 }
 
 /**

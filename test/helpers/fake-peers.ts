@@ -5,7 +5,6 @@ import {
   UnsupportedError,
   type WakuLightError
 } from 'waku-light/errors'
-import { StoreClient, type StoreClientInit } from 'waku-light/store'
 import { Listeners } from '../../src/base/lib/listeners.ts'
 import { Pace } from '../../src/base/peers/limits/pace.ts'
 import { serviceOf } from '../../src/base/peers/model/peer.ts'

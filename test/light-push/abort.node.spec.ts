@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import type { ServicePeers } from '../../src/base/peers/service-peers.ts'
 import { LightPushClient } from '../../src/light-push/index.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode } from '../node/helpers/light-node.ts'
 import { startScriptedNode, stopScriptedNodes } from '../node/helpers/scripted-node.ts'

@@ -5,7 +5,6 @@ import { collect, hashesOf, messageAt } from '../../helpers/collect.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
-import { settle } from '../round-trips.ts'
 
 const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
 const messages = Array.from({ length: 6 }, (_, index) => messageAt(BigInt(index + 1), `${index}`))

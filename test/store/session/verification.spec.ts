@@ -38,7 +38,6 @@ const textsOf = ({ messages }: Pick<MessagePage, 'messages'>): string[] =>
 const reasonsOf = ({ rejected }: MessagePage): string[] => rejected.map(({ reason }) => reason)
 
 /** Skips the pause after a 429. */
-const sleep = async (): Promise<void> => undefined
 
 /** The cause of the error that ends a walk. */
 async function causeOf(peers: FakePeers, options = {}): Promise<unknown> {

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
-import { LightPushClient, type ServicePeers, StoreClient } from 'waku-light'
+import { LightPushClient, StoreClient } from 'waku-light'
 import { json, openChannel } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 import { sqliteStorage } from 'waku-light/sqlite'
