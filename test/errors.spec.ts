@@ -29,6 +29,7 @@ import {
   WakuLightError
 } from 'waku-light/errors'
 import { markAsNaming } from '../src/base/peers/dialing/unreached.ts'
+import { pack, unpack } from '../src/extras/channel/tabs/tab-errors.ts'
 
 /** One error of each class, with its fields. */
 const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
@@ -161,6 +162,15 @@ describe('WakuLightError', () => {
       expect(Object.getOwnPropertySymbols({ ...error })).to.deep.equal([])
     })
   }
+
+  it("keeps its class and its data when a channel's tab passes it to another", () => {
+    for (const [error, message, data] of ERRORS) {
+      const copy = unpack(structuredClone(pack(error)))
+      expect(copy, error.name).to.be.an.instanceOf(error.constructor)
+      expect(copy).to.include({ message, code: error.code })
+      expect(copy).to.include.keys('code', ...Object.keys(data))
+    }
+  })
 
   it('keeps its cause', () => {
     const cause = new Error('below')
