@@ -1,7 +1,7 @@
 import { isNodeError } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
 import { takePlace } from '../../base/peers/limits/pace.ts'
-import { type ServicePeer } from '../../base/peers/service-peers.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { createUnservedError, rankByShards, servesTopic } from '../../base/peers/shards.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { PushQueue } from '../queues/push-queue.ts'

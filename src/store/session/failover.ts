@@ -3,7 +3,7 @@ import type { HedgedAttempt } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isNodeError, isRateLimit } from '../../base/lib/verdict.ts'
 import { createOutageError, explainFailure } from '../../base/peers/outage.ts'
-import { type ServicePeer } from '../../base/peers/service-peers.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import {
   ConnectionError,
   hasErrorCode,

@@ -2,7 +2,7 @@ import { monotonicNowWithSleep } from '../../../base/lib/async/clock.ts'
 import { until } from '../../../base/lib/async/deadline.ts'
 import { fromMilliseconds } from '../../../base/lib/time.ts'
 import type { ChannelContext } from '../context.ts'
-import { type ChannelMessage } from '../view/channel-message.ts'
+import type { ChannelMessage } from '../view/channel-message.ts'
 import type { Feed, News } from '../view/feed.ts'
 
 /** Yields the messages that are sent from now on, until the channel is closed. Skips the oldest if more wait than a view holds. */
