@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { proxy, ref, snapshot } from 'valtio/vanilla'
-import { reactive } from 'vue'
+import { type Reactive, reactive } from 'vue'
 import { createFeed, LightPushClient, StoreClient, text } from 'waku-light'
 import { createMemoryArchive } from 'waku-light/archive'
 import { openChannel } from 'waku-light/channel'
@@ -14,12 +14,12 @@ import { failureOf } from './helpers/collect.ts'
 import { startHistoryNode, TOPIC } from './helpers/history-node.ts'
 import { waitFor } from './helpers/wait-for.ts'
 
-interface Parts {
-  node: LightNode
+/** The clients are typed as in Vue's state, without their private members. */
+type Parts = { node: LightNode } & Reactive<{
   store: StoreClient
   lightPush: LightPushClient
   filter: FilterClient
-}
+}>
 
 type Disguise = (part: object, method: string) => object
 
@@ -49,6 +49,7 @@ const PROXIES: Record<string, (client: object) => object> = {
 }
 
 const METHODS = { store: 'queryPages', lightPush: 'push', filter: 'subscribe' } as const
+const NAMES = ['store', 'lightPush', 'filter'] as const
 
 /** Each call that takes a client, with the clients that it takes. */
 const CALLS: [string, (keyof typeof METHODS)[], (parts: Parts) => unknown][] = [
@@ -144,6 +145,35 @@ describe('the parts that an app passes to the library', () => {
     }
   })
 
+  it('must not have a patched prototype', async () => {
+    for (const name of NAMES) {
+      const prototype = Object.getPrototypeOf(createParts()[name])
+      const original = prototype[METHODS[name]]
+      prototype[METHODS[name]] = () => expect.fail('was called')
+      try {
+        for (const [, , call] of CALLS.filter(([, names]) => names.includes(name))) {
+          await expectRefusal(() => call(createParts()), name)
+        }
+      } finally {
+        prototype[METHODS[name]] = original
+      }
+    }
+  })
+
+  it('must not be mixed up', async () => {
+    const parts = createParts()
+    for (const [, names, call] of CALLS) {
+      for (const name of names) {
+        for (const other of Object.values(parts).filter((part) => part !== parts[name])) {
+          const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
+            call({ ...parts, [name]: other })
+          )
+          expect(error.message).to.match(/must be a (\w+Client); pass new \1\(node\)$/)
+        }
+      }
+    }
+  })
+
   it('must not have service peers of its own', async () => {
     const archive = createMemoryArchive()
     for (const wrap of [WRAPPERS['a mock'], WRAPPERS['a copy']] as Disguise[]) {
@@ -184,7 +214,7 @@ describe('the parts that an app passes to the library', () => {
   for (const [kind, keep] of Object.entries(PROXIES)) {
     it(`may be in ${kind}`, async () => {
       const parts = createParts()
-      for (const name of Object.keys(METHODS) as (keyof typeof METHODS)[]) {
+      for (const name of NAMES) {
         Object.assign(parts, { [name]: keep(parts[name]) })
       }
       await expectToWork(parts, kind)

@@ -7,8 +7,8 @@ import { DEFAULT_MAX_MESSAGE_BYTES } from '../../src/base/message/message.ts'
 import type { Pusher } from '../../src/light-push/pusher.ts'
 import type { ClientReader } from '../../src/store/store-client.ts'
 
-function toClient<Client>(internals: object): Client {
-  return { internals: () => internals } as Client
+function toClient<Client>(tag: string, internals: object): Client {
+  return { [Symbol.toStringTag]: tag, internals: () => internals } as Client
 }
 
 export function readerOf(store: StoreClient): ClientReader {
@@ -16,7 +16,7 @@ export function readerOf(store: StoreClient): ClientReader {
 }
 
 export function scriptStore(reader: Partial<ClientReader>): StoreClient {
-  return toClient(reader)
+  return toClient('StoreClient', reader)
 }
 
 export function scriptFilter(subscriber: {
@@ -26,7 +26,7 @@ export function scriptFilter(subscriber: {
     options?: FilterOptions
   ): Promise<object>
 }): FilterClient {
-  return toClient(subscriber)
+  return toClient('FilterClient', subscriber)
 }
 
 /** The script calls `proof` where a real push would stamp its message. That also lets the outbox save the message. */
@@ -40,5 +40,5 @@ export function scriptLightPush(script: Pick<Pusher, 'push'>): LightPushClient {
     return script.push(message, { ...options, proof })
   }
   const spread = async () => undefined
-  return toClient({ push, spread, maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES })
+  return toClient('LightPushClient', { push, spread, maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES })
 }

@@ -2,41 +2,47 @@
 // apps can't pass, and checks no arguments.
 
 import { InvalidArgumentError } from '../../errors.ts'
-import { assertAwaited, NO_WRAPPERS } from './checks.ts'
+import { assertAwaited, NO_WRAPPERS, tagOf } from './checks.ts'
 
-/**
- * Returns a client's internal interface, unless a method of `holder` has been replaced. It is a function, because Valtio and other
- * libraries would wrap an object in a proxy.
- */
-export type Internals<T> = (holder: object) => T | undefined
+/** Returns a client's internal interface. It is a function, because Valtio and other libraries would wrap an object in a proxy. */
+export type Internals<T> = (holder: object, parameter: string) => T
 
-/** Creates the `internals` member of a client. */
-export function exposeInternals<T>({ prototype }: { prototype: object }, own: T): Internals<T> {
-  return (holder) =>
-    Object.entries(Object.getOwnPropertyDescriptors(prototype)).every(
-      ([name, { value }]) => name === 'constructor' || !value || Reflect.get(holder, name) === value
-    )
-      ? own
-      : undefined
+type Methods = readonly (readonly [name: string, method: unknown])[]
+
+/** Call it right after a class is defined, before an app can patch its prototype. */
+export function listMethods({ prototype }: { prototype: object }): Methods {
+  return Object.entries(Object.getOwnPropertyDescriptors(prototype)).flatMap(([name, { value }]) =>
+    value && name !== 'constructor' ? [[name, value]] : []
+  )
+}
+
+/** Creates the `internals` member of a client. It refuses a replaced method, which may encrypt or filter, and would never run. */
+export function exposeInternals<T>(methods: Methods, own: T): Internals<T> {
+  return (holder, parameter) => {
+    const [replaced] = methods.find(([name, method]) => Reflect.get(holder, name) !== method) ?? []
+    if (replaced !== undefined) {
+      throw new InvalidArgumentError(parameter, `has a replaced ${replaced}(). ${NO_WRAPPERS}`)
+    }
+    return own
+  }
 }
 
 /**
  * Returns the internal interface of a client that an app has passed.
  *
- * @throws an {@link InvalidArgumentError} for anything else. The library would bypass the code of a wrapper, which may encrypt or filter
+ * @throws an {@link InvalidArgumentError} for anything else
  */
 export function internalsOf<T>(
   parameter: string,
   client: { readonly internals: Internals<T> },
   className: 'FilterClient' | 'LightPushClient' | 'StoreClient'
 ): T {
-  const own = client?.internals?.(client)
-  if (own === undefined) {
+  const tag = tagOf(client)
+  if (tag !== `[object ${className}]` || client.internals === undefined) {
     assertAwaited(parameter, client)
-    throw new InvalidArgumentError(
-      parameter,
-      `must be a ${className}; pass new ${className}(node). ${NO_WRAPPERS}`
-    )
+    const hint = tag === '[object Object]' ? `. ${NO_WRAPPERS}` : ''
+    const problem = `must be a ${className}; pass new ${className}(node)${hint}`
+    throw new InvalidArgumentError(parameter, problem)
   }
-  return own
+  return client.internals(client, parameter)
 }

@@ -17,7 +17,7 @@ import { runTransfer, TRANSFER_OPTIONS, type Transfer, type TransferOptions } fr
 
 /** The clients that {@link downloadFile} needs. */
 export interface DownloadClients {
-  readonly store: StoreClient
+  readonly store: Readonly<StoreClient>
 }
 
 /** Types that browsers show without running anything. No `+`, since all XML can hold scripts. */

@@ -15,8 +15,8 @@ import { Uploader } from './uploader.ts'
 
 /** The clients that {@link uploadFile} needs. */
 export interface UploadClients {
-  readonly lightPush: LightPushClient
-  readonly store: StoreClient
+  readonly lightPush: Readonly<LightPushClient>
+  readonly store: Readonly<StoreClient>
 }
 
 /** Options for {@link uploadFile}. */

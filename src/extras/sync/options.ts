@@ -30,7 +30,7 @@ export interface SyncComponents {
    * The store client for fetching any missing messages that a peer does not transfer itself. If
    * omitted, those messages remain missing.
    */
-  readonly store?: StoreClient | undefined
+  readonly store?: Readonly<StoreClient> | undefined
 }
 
 /** {@link SyncComponents} with the internal interface of the client. */
