@@ -1,8 +1,11 @@
 import { join } from 'node:path'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
-import { StoreClient } from 'waku-light/store'
-import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import {
+  decodeStoreQueryRequest,
+  decodeStoreQueryResponse,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
 import {
   createDatabase,
@@ -14,6 +17,7 @@ import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { openArchive } from '../src/archive/open-archive.ts'
 import { systemClock } from '../src/clock.ts'
+import { StorePeers } from '../src/resume/store-peers.ts'
 import { fillHistory, KEEP_ALL } from './helpers/history.ts'
 import { recordLog } from './helpers/log.ts'
 import { CLUSTER, makeMessage, TOPIC } from './helpers/messages.ts'
@@ -62,14 +66,19 @@ async function waitForComparisons(peer: ServiceNode, protocol?: string): Promise
 /** Counts the hashes that the nodes in this process list from now on. */
 function countListedHashes(): { count: number } {
   const listed = { count: 0 }
-  const { queryHashes } = StoreClient.prototype
-  StoreClient.prototype.queryHashes = async function* (this: StoreClient, ...args) {
-    for await (const key of queryHashes.apply(this, args)) {
-      listed.count++
-      yield key
+  const { request } = StorePeers.prototype
+  StorePeers.prototype.request = async function (this: StorePeers, peer, sent, signal) {
+    const response = await request.call(this, peer, sent, signal)
+    const { protocol, bytes } = response
+    if (
+      protocol === STORE_QUERY_3_PROTOCOL &&
+      !decodeStoreQueryRequest(Uint8Array.from(sent.encode(protocol)), 1_000).includeData
+    ) {
+      listed.count += decodeStoreQueryResponse(bytes, 10_000).messages.length
     }
+    return response
   }
-  resources.add(() => Object.assign(StoreClient.prototype, { queryHashes }))
+  resources.add(() => Object.assign(StorePeers.prototype, { request }))
   return listed
 }
 

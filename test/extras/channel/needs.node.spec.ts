@@ -8,6 +8,7 @@ import { Needs } from '../../../src/extras/channel/session/needs.ts'
 import { OpenTopics } from '../../../src/extras/channel/tabs/open-topics.ts'
 import { NEEDS, toNeedKey } from '../../../src/extras/channel/topics.ts'
 import { createFollower } from '../../../src/extras/resume/follower.ts'
+import { readerOf } from '../../helpers/scripted-clients.ts'
 import { Link } from './simulated-network.ts'
 import { HOUR, MINUTE, numbered, TOPIC, World } from './simulated-world.ts'
 
@@ -85,7 +86,7 @@ describe('the room for a backlog', () => {
     const follower = tab.run(() => {
       const node = Link.connect(tab, world.network)
       const created = createFollower(
-        { node, archive, store: new StoreClient(node) },
+        { node, archive, store: readerOf(new StoreClient(node)) },
         { onChange: () => {} }
       )
       const backlog = { since: 0n, room, maxMessages: 20 }

@@ -278,6 +278,10 @@ export class Link {
     return {
       servicePeers: peers,
       state: { status: 'ready', services: [] },
+      get connectedPeers() {
+        const up = network.nodes.filter((node) => !link.isOffline && network.isUp(node))
+        return up.map(({ peerId }) => peerId)
+      },
       reconnect() {},
       onStateChange: () => () => {},
       onConnectionChange: (listener) => peers.connectionChanges.add(listener),

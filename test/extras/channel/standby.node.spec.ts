@@ -1,11 +1,12 @@
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
 import { StorageError } from 'waku-light/errors'
-import type { ConnectionChange, LightNode } from 'waku-light/node'
+import type { LightNode } from 'waku-light/node'
 import { Listeners } from '../../../src/base/lib/listeners.ts'
 import { createBroadcastLocks } from '../../../src/extras/channel/tabs/broadcast-locks.ts'
 import { toScope } from '../../../src/extras/channel/tabs/tab-messages.ts'
 import type { NodeState, NodeStatus } from '../../../src/node/light-node.ts'
+import type { FakePeers } from '../../helpers/fake-peers.ts'
 import type { Tab } from './simulated-browser.ts'
 import { Link } from './simulated-network.ts'
 import { HOUR, MINUTE, SECOND, World } from './simulated-world.ts'
@@ -71,7 +72,6 @@ class App {
   createNode(): LightNode {
     const { network } = this.#world
     const states = new Listeners<NodeState>()
-    const connections = new Listeners<ConnectionChange>()
     let status: NodeStatus = 'connecting'
     let timer: ReturnType<typeof setTimeout> | undefined
     const set = (next: NodeStatus): void => {
@@ -79,7 +79,7 @@ class App {
       status = next
       states.emit(node.state)
       for (const { peerId } of network.nodes) {
-        connections.emit({ peerId, connected: next === 'ready' })
+        connectionChanges.emit({ peerId, connected: next === 'ready' })
       }
     }
     const dial = (ms: number): void => {
@@ -93,13 +93,16 @@ class App {
       }
     })
     const link = Link.connect(this.tab, reachable)
+    const { connectionChanges } = link.servicePeers as FakePeers
     const node: LightNode = {
       ...link,
+      get connectedPeers() {
+        return link.connectedPeers
+      },
       get state() {
         return { status, services: [] }
       },
       onStateChange: (listener) => states.add(listener),
-      onConnectionChange: (listener) => connections.add(listener),
       reconnect: () => {
         this.redials++
         if (status === 'connecting') {

@@ -69,6 +69,9 @@ describe('a receiver', () => {
               },
               onStateChange: (listener: (state: FilterState) => void) => changes.add(listener),
               reportStored: () => {},
+              // No node has a renewal to wait for.
+              nodes: { all: [], onChange: () => () => {} },
+              topics: new Map(),
               close: async () => remove()
             }
           }
