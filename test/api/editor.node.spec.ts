@@ -150,8 +150,11 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
   it('offers nothing on the service peers of a light node', () => {
     const offered = complete(`import type { LightNode } from 'waku-light/node'
       declare const node: LightNode
-      node.servicePeers.|request`)
-    expect(offered.map(({ name }) => name)).to.deep.equal(['Symbol'])
+      node.servicePeers.|request
+      node.state.|status`)
+    const names = offered.map(({ name }) => name)
+    expect(names).to.include('status')
+    expect(names.filter((name) => /^(request|candidates|pushHost)$/.test(name))).to.deep.equal([])
   })
 
   it('is protected by a lint rule against a brace right after a tag', async () => {

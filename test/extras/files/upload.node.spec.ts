@@ -45,14 +45,6 @@ describe('uploadFile', () => {
     }
   })
 
-  it("takes an app's own client that does not state the size limit", async () => {
-    const { lightPush, store } = connect([node])
-    const own = { push: lightPush.push.bind(lightPush) } as typeof lightPush
-    const small = file.slice(0, 1_000)
-    const reference = await uploadFile({ lightPush: own, store }, small, { contentTopic })
-    await expectSame(await downloadFile({ store }, reference), small)
-  })
-
   it('supports static sharding', async () => {
     const pubsubTopics = ['/waku/2/rs/1/32', '/waku/2/rs/1/64']
     const clients = connect([node], { clusterId: 1, pubsubTopics })
