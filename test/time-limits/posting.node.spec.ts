@@ -251,7 +251,7 @@ describe('a poster, in a simulation', () => {
       add({ ...message, payload, timestamp }, pubsubTopic)
       return add(message, pubsubTopic)
     }
-    const room = visit(node, { codec })
+    const room = visit(node, { codec, pageSize: 24 }) // The feed may start again from one page.
     const texts = Array.from({ length: 12 }, (_, index) => `post ${index}`)
     for (const data of texts) await world.waitFor(room.post(data), 10_000)
     await room.leave() // So the feed learns of both copies at once.
