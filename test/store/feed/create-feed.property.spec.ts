@@ -76,7 +76,8 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
         const feed = room.open({ pageSize, filter, initialPage, around }, { contentTopics })
         const leaves: (() => void)[] = []
         let loading = 0
-        let wasOffline = false
+        /** The comparisons that outages have put off. Each may share a step with the next one. */
+        let putOff = 0
         const load = (name: 'loadOlder' | 'loadNewer') => {
           loading++
           feed[name]().then(() => loading--, expect.fail)
@@ -92,7 +93,7 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
           if (action === 'subscribe') leaves.push(feed.watch())
           if (action === 'unsubscribe') leaves.splice(-2).forEach((leave) => leave())
           if (action === 'offline' || action === 'online') room.setOnline(action === 'online')
-          wasOffline ||= action === 'offline'
+          if (action === 'offline') putOff++
           if (thenMs === undefined) continue
           await clock.pass(0)
           const { requests } = room.link
@@ -101,9 +102,9 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
           // A feed reads an empty initial page again. Otherwise it sends only the few requests of a comparison.
           if (isWaiting && initialPage?.messages.length !== 0) {
             expect(filter?.push).to.equal(undefined)
-            // A comparison that an outage has put off may run just before the next one, which takes two requests.
-            const most = wasOffline ? 6 : 4
-            expect(room.link.requests - requests).to.be.at.most(most * contentTopics.length)
+            const perTopic = (room.link.requests - requests) / contentTopics.length
+            const hasTwo = perTopic > 4 && putOff-- > 0
+            expect(perTopic).to.be.at.most(hasTwo ? 6 : 4)
           }
           if (leaves.length === 0) {
             const left = [room.leftovers, loading, room.link.requests - requests, filter?.push]
