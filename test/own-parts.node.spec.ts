@@ -145,6 +145,14 @@ describe('the parts that an app passes to the library', () => {
     }
   })
 
+  it('must not get another push while an outbox is open', async () => {
+    const { lightPush } = createParts()
+    const outbox = await createOutbox({ lightPush, storage: memoryStorage() })
+    Object.assign(lightPush, { push: () => expect.fail('was called') })
+    const message = { contentTopic: TOPIC, payload: Uint8Array.of(1) }
+    await expectRefusal(() => outbox.enqueue(message), 'lightPush').finally(() => outbox.close())
+  })
+
   it('must not have a patched prototype', async () => {
     for (const name of NAMES) {
       const prototype = Object.getPrototypeOf(createParts()[name])
