@@ -12,7 +12,7 @@ const BASE64 = /^([\w+/-]{4})*([\w+/-]{2,3}=*)?\s*$/
 /**
  * Compares the sender's data with the decoded message.
  *
- * @param named - `decoded` with the names of enum values
+ * @param named - `decoded` with the names of enum values, and of the member that each `oneof` has
  * @throws for the first value that readers would not get
  */
 export function assertKept(given: unknown, decoded: unknown, named: unknown, path: string): void {
@@ -29,6 +29,7 @@ export function assertKept(given: unknown, decoded: unknown, named: unknown, pat
       assertKept(from[index], item, names?.[index], `${path}[${index}]`)
     )
   } else if (kind === 'Object' && tagOf(decoded) === '[object Object]' && !isLong(decoded)) {
+    keepLastMembers(to, names ?? {})
     // The content of an `Any` was compared when it was encoded.
     const keys = Object.keys(to)
     Object.keys('@type' in from && 'type_url' in to ? {} : from).forEach((key, index) => {
@@ -44,6 +45,15 @@ export function assertKept(given: unknown, decoded: unknown, named: unknown, pat
   }
 }
 
+/** Readers keep only the last member of a `oneof`, except in protobufjs 7. Naming that member deletes the others. */
+function keepLastMembers(decoded: Fields, named: Fields): void {
+  for (const [key, member] of Object.entries(named)) {
+    if (typeof member === 'string' && !Object.hasOwn(decoded, key) && decoded[key] === member) {
+      decoded[key] = member
+    }
+  }
+}
+
 function isSame(given: unknown, decoded: unknown, named: unknown): boolean {
   if (isLong(decoded)) {
     const number = Number.isInteger(given) ? BigInt(given as number) : given
@@ -54,7 +64,8 @@ function isSame(given: unknown, decoded: unknown, named: unknown): boolean {
   }
   switch (typeof decoded) {
     case 'string':
-      return typeof given !== 'object'
+      // A member of a `oneof` reads as empty if another one has replaced it.
+      return typeof given !== 'object' && decoded !== ''
     case 'boolean':
       return String(given) === String(decoded) || String(given) === String(Number(decoded))
     case 'number': {
@@ -65,7 +76,7 @@ function isSame(given: unknown, decoded: unknown, named: unknown): boolean {
     default:
       // Bytes may be given as base64 or as numbers, and an empty list as `false`.
       return isBytes(decoded)
-        ? isBytes(given) ||
+        ? (isBytes(given) && given.length === decoded.length) ||
             (typeof given === 'string' && BASE64.test(given)) ||
             (Array.isArray(given) && given.join() === decoded.join())
         : Array.isArray(decoded) && !given

@@ -35,7 +35,8 @@ export function isProtobufjsType(type: object): type is ProtobufjsType {
 export function encodeWhole(type: ProtobufjsType, data: unknown, path = 'data'): Uint8Array {
   const bytes = type.encode(repair(data, (value) => type.fromObject(value), path)).finish()
   const decoded = type.decode(bytes)
-  assertKept(data, decoded, type.toObject(decoded, { enums: String, defaults: true }), path)
+  const named = type.toObject(decoded, { enums: String, defaults: true, oneofs: true })
+  assertKept(data, decoded, named, path)
   return bytes
 }
 

@@ -15,7 +15,7 @@ const SCHEMA = `syntax = "proto3";
     repeated fixed64 bigs = 11; repeated Colour colours = 12; repeated float reals = 13;
     map<string, All> named = 14; optional int64 maybe = 15; Any any = 16;
     map<string, Colour> tints = 17; map<int64, string> numbered = 18; map<string, int32> counts = 19; map<int32, bool> flags = 22;
-    oneof choice { string first = 20; string second = 21; }
+    oneof choice { string first = 20; string second = 21; bytes third = 23; All fourth = 24; }
   }`
 const LIBRARIES = { 7: protobufjs7 as unknown as typeof protobufjs, 8: protobufjs }
 const TYPES = Object.entries(LIBRARIES).flatMap(([version, { parse, util }]) => {
@@ -148,7 +148,9 @@ for (const { version, name, type, All, util } of TYPES) {
           { flags: { 4294967297: true } },
           // Version 8 takes eight characters for the hash that `decode` makes of a key.
           { numbered: { [version === '7' ? 'abcdefgh' : 'abc']: 'a' } },
-          { bigs: '12' }
+          { bigs: '12' },
+          { first: 'a', second: 'b' },
+          { third: Uint8Array.of(1), fourth: {} }
         ]
       ]) {
         for (const place of PLACES) {
