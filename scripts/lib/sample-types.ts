@@ -9,7 +9,7 @@ import { delimiter, join, resolve } from 'node:path'
  * @param otherProto - replaces the guide's `.proto` file
  */
 export function generateSampleTypes(folder: string, otherProto?: string): void {
-  const guide = readFileSync('docs/your-data.md', 'utf8')
+  const guide = readFileSync('docs/protobuf.md', 'utf8')
   const [, proto = ''] = /^```proto\n([^]*?)^```/m.exec(guide) ?? []
   const [, settings = ''] = /^```yaml\n([^]*?)^```/m.exec(guide) ?? []
   const [, args = ''] = /^npx buf (.*)/m.exec(guide) ?? []

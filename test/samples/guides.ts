@@ -55,17 +55,19 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/troubleshooting.md': [{ shows: /recentDurationMs/ }],
   'docs/your-data.md': [
     { shows: /earlier[^]*hello/ },
-    { shows: /Ada[^]*hello/ },
-    {
-      append: "show((await codec.encode({ nick: 'Ada', text: 'hi' })).payload.length)",
-      shows: /9/
-    },
+    { shows: /ERR_DECRYPTION/ },
     {
       append:
         "show(await codec.decode(await codec.encode(new URL('https://a.example'))).data.host)",
       shows: /a\.example/
-    },
-    { shows: /ERR_DECRYPTION/ }
+    }
+  ],
+  'docs/protobuf.md': [
+    { shows: /Ada[^]*hello/ },
+    {
+      append: "show((await codec.encode({ nick: 'Ada', text: 'hi' })).payload.length)",
+      shows: /9/
+    }
   ],
   'service-node/docs/gateway.md': [], // It needs the preset of a public network.
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]

@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
 import protobufjs from 'protobufjs'
@@ -14,27 +16,25 @@ import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { serveStrictPage } from '../helpers/test-page.ts'
 import { readSample } from './recipes.ts'
 
+const SAMPLE = readSample('docs/protobuf.md', 'protobuf(Post)')
+const SERVICE_NODES = "['ws://127.0.0.1:8100']"
 const LISTS = [[3], [0, 7], [24, 5], [], [40, 9, 32, 1], [2 ** 32 - 1, 300]]
 
 /** Wraps the sample in a page's script. `canEval` is set while that loads, because the policy does not bind what a test evaluates. */
 function toModule(sample: string): string {
   return `
-    import { LightPushClient, StoreClient } from 'waku-light'
-    import { createLightNode } from 'waku-light/node'
     ${sample.match(/^import .*/gm)!.join('\n')}
     export let canEval = false
     try { canEval = new Function('return true')() } catch {}
     const { promise, resolve } = Promise.withResolvers()
     export const start = resolve
     export const posts = promise.then(async (serviceNodes) => {
-      const node = await createLightNode({ serviceNodes })
-      const [lightPush, store] = [new LightPushClient(node), new StoreClient(node)]
-      ${sample.replace(/^import .*/gm, '')}
+      ${sample.replace(/^import .*/gm, '').replace(SERVICE_NODES, 'serviceNodes')}
       return page.messages.map(({ data }) => data)
     })`
 }
 
-describe('the protobuf sample of docs/your-data.md', () => {
+describe('the protobuf sample of docs/protobuf.md', () => {
   const resources = new Resources()
   after(() => resources.release())
 
@@ -45,6 +45,28 @@ describe('the protobuf sample of docs/your-data.md', () => {
     generateSampleTypes(folder, proto)
     return folder
   }
+
+  /** Runs the sample as the README runs its program: in Node.js, without a bundler or a loader. */
+  async function runInNode(folder: string): Promise<string> {
+    const { multiaddrs } = await resources.node({ standalone: true })
+    expect(SAMPLE).to.include(SERVICE_NODES)
+    const program = SAMPLE.replace(SERVICE_NODES, JSON.stringify(multiaddrs))
+    writeFileSync(join(folder, 'hello.ts'), program)
+    const options = { cwd: folder, env: { ...process.env, NODE_OPTIONS: '', FORCE_COLOR: '0' } }
+    const { stdout } = await promisify(execFile)(process.execPath, ['hello.ts'], options)
+    return stdout
+  }
+
+  it('runs in Node.js', async () => {
+    expect(await runInNode(generate())).to.equal('Ada hello [ 4, 5 ]\n')
+  })
+
+  it('runs in Node.js if the generated file imports another one', async () => {
+    const folder = generate(`syntax = "proto3";
+      import "google/protobuf/timestamp.proto";
+      message Post { string nick = 1; string text = 2; google.protobuf.Timestamp due = 3; }`)
+    expect(await runInNode(folder)).to.include('Ada hello')
+  })
 
   it('keeps all 64 bits of a number, and needs no TypeScript enum', async () => {
     const folder = generate(`syntax = "proto3";
@@ -78,8 +100,7 @@ describe('the protobuf sample of docs/your-data.md', () => {
   it("exchanges lists of numbers with protobufjs, on a page without 'unsafe-eval'", async function () {
     skipWithout(CHROMIUM, this)
     const folder = generate()
-    const sample = readSample('docs/your-data.md', 'protobuf(Post)')
-    writeFileSync(join(folder, 'main.ts'), toModule(sample))
+    writeFileSync(join(folder, 'main.ts'), toModule(SAMPLE))
 
     const { multiaddrs } = await resources.node({ standalone: true })
     const node = await createLightNode({ serviceNodes: multiaddrs })
@@ -87,7 +108,7 @@ describe('the protobuf sample of docs/your-data.md', () => {
     const { root } = protobufjs.parse(readFileSync(join(folder, 'proto/post.proto'), 'utf8'))
     const codec = protobuf<{ ratings: number[] }>(root.resolveAll().lookupType('Post'))
     expect([...(await codec.encode({ ratings: [0, 7] })).payload], 'packed').to.eql([26, 2, 0, 7])
-    const contentTopic = /contentTopic = '(.*)'/.exec(sample)![1]!
+    const contentTopic = /contentTopic = '(.*)'/.exec(SAMPLE)![1]!
     for (const ratings of LISTS) {
       await new LightPushClient(node).push({ contentTopic, data: { ratings } }, { codec })
     }

@@ -68,7 +68,7 @@ export function itRuns(samples: readonly Sample[]): void {
     for (const [index, sample] of samples.entries()) {
       writeFileSync(join(folder, `${index}.ts`), toProgram(sample))
     }
-    if (samples.some(({ code }) => code.includes("'./generated/post.js'"))) {
+    if (samples.some(({ code }) => code.includes("'./generated/post."))) {
       generateSampleTypes(folder)
     }
     server = await servePages(folder, samples)

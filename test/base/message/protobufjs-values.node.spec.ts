@@ -166,7 +166,7 @@ for (const { version, name, type, All, util } of TYPES) {
 
 describe("the guide's recipe for plain JSON", () => {
   it('sends a bigint, and reads it as a string', async () => {
-    const recipe = readRecipe('docs/your-data.md', 'asJson').replace('string text', 'uint64 text')
+    const recipe = readRecipe('docs/protobuf.md', 'asJson').replace('string text', 'uint64 text')
     const codec = await run(`${recipe}; return codec`, { protobuf, protobufjs })
     const { data } = await codec.decode(await codec.encode({ text: BIG }))
     expect(data).to.deep.equal({ text: String(BIG) })
