@@ -1,6 +1,7 @@
 import { assertTimeoutMs } from '../../base/lib/async/deadline.ts'
 import { createRequestId } from '../../base/lib/bytes.ts'
 import {
+  assertBoolean,
   assertKnownKeys,
   assertMethod,
   assertObject,
@@ -310,12 +311,6 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     deletion,
     maxMessageBytes = Infinity
   } = options
-  if (typeof codec === 'function' && !('decode' in codec)) {
-    throw new InvalidArgumentError(
-      'options.codec',
-      'must be a codec, not a function; call the function, as in json()'
-    )
-  }
   assertMethod('options.codec', codec, 'decode')
   assertMethod('options', { connect }, 'connect')
   assertClock(clock)
@@ -330,8 +325,10 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   }
   assertProver(options.proof)
   assertTopicForm(contentTopic, pubsubTopic)
-  assertOneOf('history', history, ['all'])
-  assertOneOf('ordered', ordered, [true, false])
+  if (history !== undefined && history !== 'all') {
+    throw new InvalidArgumentError('history', 'must be "all" or omitted')
+  }
+  assertBoolean('ordered', ordered)
   const names = [...Object.keys(CHANNEL_DEFAULTS), 'maxMessageBytes']
   assertKnownKeys(options, [
     ...names,
@@ -362,7 +359,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
 export function toSendOptions(given: SendOptions | undefined): SendOptions {
   const options = (typeof given === 'object' && given) || {}
   assertKnownKeys(options, ['ephemeral', 'key'])
-  assertOneOf('ephemeral', options.ephemeral, [true, false])
+  assertBoolean('ephemeral', options.ephemeral)
   if (options.key !== undefined) {
     assertText('key', options.key)
     if (options.ephemeral) {
@@ -389,15 +386,6 @@ export function findLocks(storage: string): TabLocks | undefined {
     globalThis.navigator?.locks ??
     (globalThis.BroadcastChannel && createBroadcastLocks(toScope(storage)))
   )
-}
-
-function assertOneOf(parameter: string, value: unknown, allowed: readonly unknown[]): void {
-  if (value !== undefined && !allowed.includes(value)) {
-    throw new InvalidArgumentError(
-      parameter,
-      `must be ${allowed.map((one) => JSON.stringify(one)).join(', ')} or omitted`
-    )
-  }
 }
 
 function assertTopicForm(contentTopic: string, pubsubTopic: string | undefined): void {

@@ -1,6 +1,5 @@
 import { assertPlatform } from '../../../base/lib/platform.ts'
 import { replayId } from '../../../base/message/identity.ts'
-import { InvalidArgumentError } from '../../../errors.ts'
 import { forgetMessages } from '../../archive/forget-chunks.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
 import { isLost } from '../../lib/is-lost.ts'
@@ -11,13 +10,7 @@ import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 /** Checks the storage that an app has named, and that the browser can open it. */
 export function assertStorage(storage: string | ChannelStorage): void {
   assertPlatform()
-  if (typeof storage !== 'string' && typeof storage?.visit !== 'function') {
-    throw new InvalidArgumentError(
-      'storage',
-      'must be a database name or, in Node.js, sqliteStorage(file)'
-    )
-  }
-  toName(storage)
+  toName(storage ?? '') // Only `openChannel` can do without one.
 }
 
 /** Runs a task on the data of a storage, without a session. Creates no storage, and results in undefined if there is none. */
