@@ -1,4 +1,4 @@
-import { withDeadline, withSignals } from '../../../base/lib/async/deadline.ts'
+import { Deadline, withDeadline, withSignals } from '../../../base/lib/async/deadline.ts'
 import {
   assertInteger,
   assertKnownKeys,
@@ -281,10 +281,8 @@ class OpenChannel<T> implements Channel<T> {
   async synced(options: WaitOptions = {}): Promise<void> {
     const { timeoutMs, patienceMs } = toWaitSettings(options)
     try {
-      await withDeadline('synced', options, timeoutMs, (deadline) =>
-        withSignals([deadline, this.#closing.signal], (signal) =>
-          this.#history.sync(signal, patienceMs, options.timeoutMs !== undefined)
-        )
+      await Deadline.start('synced', options, timeoutMs, this.#closing.signal).run(({ signal }) =>
+        this.#history.sync(signal, patienceMs, options.timeoutMs !== undefined)
       )
     } catch (error) {
       const cause = this.#status.error

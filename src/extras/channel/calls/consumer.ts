@@ -1,6 +1,6 @@
 import { wallNow } from '../../../base/lib/async/clock.ts'
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
-import { delay, until } from '../../../base/lib/async/deadline.ts'
+import { holdsWithin, until } from '../../../base/lib/async/deadline.ts'
 import { earlier, later } from '../../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../../base/lib/time.ts'
 import { compareMessages } from '../../../base/message/order.ts'
@@ -170,13 +170,9 @@ async function run<T>(
       await save() // Once for all that were skipped.
     }
     if (arrivals.length === 0 && retry === undefined && hold === before) {
-      const woken = new AbortController()
-      const ended = AbortSignal.any([signal, woken.signal])
-      await Promise.race([
-        until(feed, () => feed.arrival !== known, ended),
-        until(tabs, () => tabs.state !== state && !backlog.isEmpty, ended),
-        delay(backlog.isEmpty ? Infinity : HOLD_MS, ended)
-      ]).finally(() => woken.abort())
+      const hasNews = (): boolean =>
+        feed.arrival !== known || (tabs.state !== state && !backlog.isEmpty)
+      await holdsWithin(feed.changes, hasNews, backlog.isEmpty ? Infinity : HOLD_MS, signal)
     }
     before = hold
   }

@@ -1,5 +1,5 @@
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
-import { Deadline, delay } from '../../../base/lib/async/deadline.ts'
+import { delay, withDeadline } from '../../../base/lib/async/deadline.ts'
 import { assertText } from '../../../base/lib/checks.ts'
 import { warnAboutTopic } from '../../../base/message/topics.ts'
 import { hasErrorCode, StorageError } from '../../../errors.ts'
@@ -49,7 +49,7 @@ export async function forgetTopic(
   await whileUnused(storage, { contentTopic }, async (users) => {
     // First, because an attempt to send is not made without its entry.
     await visitStorage(storage, (contents) => contents.forgetEntries(contentTopic))
-    await withPatience((signal) => users.call({ name: 'release', topic: { contentTopic } }, signal))
+    await release(users, contentTopic)
     await visitStorage(storage, (contents) => forgetMessages(contents, contentTopic))
   })
 }
@@ -120,17 +120,15 @@ async function whileUnused(
   }
 }
 
-async function withPatience(task: (signal: AbortSignal) => Promise<void>): Promise<void> {
-  const ended = Deadline.start('forgetTopic', {}, PATIENCE_MS)
+async function release(users: Users, contentTopic: string): Promise<void> {
+  const call = { name: 'release', topic: { contentTopic } } as const
   try {
-    await ended.run(({ signal }) => task(signal))
+    await withDeadline('forgetTopic', {}, PATIENCE_MS, ({ signal }) => users.call(call, signal))
   } catch (error) {
     // A session that closes has released everything.
     if (!hasErrorCode(error, 'ERR_CLOSED')) {
       throw hasErrorCode(error, 'ERR_TIMEOUT') ? createBlockedError() : error
     }
-  } finally {
-    ended.abort()
   }
 }
 

@@ -2,7 +2,6 @@ import { Pauses, retry } from '../../../base/lib/async/backoff.ts'
 import { wallNow } from '../../../base/lib/async/clock.ts'
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import {
-  type Changing,
   Deadline,
   delay,
   until,
@@ -130,14 +129,6 @@ export class History<T> {
     }
   }
 
-  /** Reports when the leader's state or the feed has changed. */
-  readonly #changes: Changing = {
-    onChange: (listener) => {
-      const removers = [this.#context.tabs, this.#feed].map((one) => one.onChange(listener))
-      return () => removers.forEach((remove) => remove())
-    }
-  }
-
   get #state(): FollowerState | undefined {
     return this.#context.tabs.state.topics[this.#context.key]
   }
@@ -215,7 +206,7 @@ export class History<T> {
   async #fillPage(): Promise<void> {
     const { signal } = this.#context
     await until(
-      this.#changes,
+      this.#feed.changes,
       () => this.#state?.checkedAtMs !== undefined && this.#isLacking,
       signal
     )
@@ -231,7 +222,7 @@ export class History<T> {
     while (!overlay.isEmpty) {
       // The leading tab keeps asking at its own pace, so each attempt waits until a node has answered it.
       const hasAnswer = (): boolean => (this.#state?.checkedAtMs ?? failedAtMs) !== failedAtMs
-      await until(this.#changes, hasAnswer, signal)
+      await until(this.#feed.changes, hasAnswer, signal)
       try {
         await this.#feed.update()
         if (!overlay.isEmpty) {
@@ -259,7 +250,7 @@ export class History<T> {
       tabs.emit({ type: 'needs' })
       await this.#loadLacking(signal, Infinity)
       await delay(MAX_BACKOFF_MS, signal)
-      await until(this.#changes, () => this.error === undefined && this.#isLacking, signal)
+      await until(this.#feed.changes, () => this.error === undefined && this.#isLacking, signal)
     }
   }
 

@@ -3,6 +3,7 @@ import { Deadline, delay } from '../../../base/lib/async/deadline.ts'
 import { createRequestId } from '../../../base/lib/bytes.ts'
 import { ANSWER_MS, requestBroadcastLock } from '../../lib/broadcast-lock.ts'
 import type { TabLocks } from '../../lib/locks.ts'
+import { openChannel } from '../../lib/open-channel.ts'
 
 /** How long the shared locks of a tab count as held after its last answer. */
 const MAX_SILENCE_MS = 120_000
@@ -21,9 +22,8 @@ export function createBroadcastLocks(scope: string): TabLocks {
   const announce = (isAsking?: boolean): void => tabs?.postMessage([id, [...own], isAsking])
   const share = async <T>(name: string, callback: (lock: unknown) => Promise<T>): Promise<T> => {
     const lock = { name }
-    tabs ??= new BroadcastChannel(`${scope}/shared`)
     // jsdom drops the timer of a running query when a test ends, and the open channel would keep Node running.
-    ;(tabs as { unref?: () => void }).unref?.()
+    tabs ??= openChannel(`${scope}/shared`)
     tabs.onmessage = ({ data: [tab, held, isAsking] }: MessageEvent<[string, Held, boolean?]>) => {
       others.set(tab, { held, atMs: monotonicNowWithSleep() })
       if (isAsking) {

@@ -1,4 +1,5 @@
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
+import type { Changing } from '../../../base/lib/async/deadline.ts'
 import { Listeners } from '../../../base/lib/listeners.ts'
 import type { TimeRange } from '../../../base/lib/ranges.ts'
 import { trim } from '../../../base/lib/trim.ts'
@@ -132,6 +133,14 @@ export class Feed<T> {
   /** Calls a listener when {@link Feed.arrival} may have grown, and after each update. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     return this.#updates.add(listener)
+  }
+
+  /** Reports when the leader's state or the feed has changed. */
+  readonly changes: Changing = {
+    onChange: (listener) => {
+      const removers = [this.#context.tabs, this].map((one) => one.onChange(listener))
+      return () => removers.forEach((remove) => remove())
+    }
   }
 
   async #awaitShortRecount(): Promise<void> {
