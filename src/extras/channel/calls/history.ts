@@ -94,11 +94,11 @@ export class History<T> {
    * @param hasTimeout - whether the app has set `timeoutMs`, which gives a slow node more time
    */
   async sync(signal: AbortSignal, patienceMs: number, hasTimeout: boolean): Promise<void> {
-    const { tabs, topic, connector, settings } = this.#context
+    const { tabs, topic, connection, settings } = this.#context
     let requests = 0
     const sync: Request = (ended) => {
       // The app may have logged in just now, and only this tab may know the credentials.
-      const origin = requests++ > 0 ? { isRepeat: true } : { tab: connector.others.id }
+      const origin = requests++ > 0 ? { isRepeat: true } : { tab: connection.connector.others.id }
       return tabs.call({ name: 'sync', topic, ...origin }, ended)
     }
     const result = await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')

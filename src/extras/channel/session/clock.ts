@@ -1,5 +1,3 @@
-import { wallNow } from '../../../base/lib/async/clock.ts'
-import type { OutboxOptions } from '../../outbox/options.ts'
 import { MAX_FEIGNED_MS } from '../../resume/clock-skew.ts'
 import type { LeaderState } from '../tabs/tab-messages.ts'
 
@@ -26,12 +24,4 @@ export function toSkewMs(
   return skewMs && Math.abs(skewMs) <= MAX_FEIGNED_MS
     ? Math.max(-SAFE_MS, Math.min(skewMs, SAFE_MS))
     : skewMs
-}
-
-/** Returns a clock in milliseconds: the app's, or the local one, corrected for its skew. */
-export function createClock(
-  { clock }: Pick<OutboxOptions, 'clock'>,
-  state: () => LeaderState
-): () => number {
-  return () => clock?.() ?? wallNow() - (state().clockSkewMs ?? 0)
 }

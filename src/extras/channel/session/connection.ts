@@ -33,7 +33,7 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 
 interface ConnectionComponents
   extends FollowingComponents,
-    Pick<ConnectorInit, 'isNodeAwaited' | 'ended' | 'tabs'> {
+    Pick<ConnectorInit, 'isNodeAwaited' | 'ended'> {
   readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard' | 'retryNow' | 'list'>
 }
 
@@ -71,6 +71,13 @@ export class Connection implements LeaderWork {
           .map(({ id }) => id),
       topics: () => this.#following.topics,
       resume: (topic) => this.#resume(topic)
+    })
+    components.tabs.messages.add(({ type }) => {
+      // Looks for new topics, and connects at once if there is no connection.
+      if (type === 'needs') {
+        this.connector.wake()
+        this.#following.wake()
+      }
     })
   }
 
@@ -157,28 +164,16 @@ export class Connection implements LeaderWork {
     return this.#nodeStates.add(listener)
   }
 
-  /** Looks for new topics, and connects at once if there is no connection. */
-  wake(): void {
-    this.connector.wake()
-    this.#following.wake()
-  }
-
-  redial(): void {
-    this.connector.redial()
-  }
-
   async answer(call: Call, id: string, signal: AbortSignal): Promise<unknown> {
     const { topic } = call
-    if (call.name === 'refresh') {
-      return await this.#components.outbox().refresh()
-    }
-    if (call.name === 'release') {
-      this.#components.outbox().discard(topic.contentTopic)
-      this.#following.wake()
-      await until(this, () => !this.#following.isFollowing(topic.contentTopic), signal)
-      return await this.#components.stores.discard(topic.contentTopic)
-    }
     switch (call.name) {
+      case 'refresh':
+        return await this.#components.outbox().refresh()
+      case 'release':
+        this.#components.outbox().discard(topic.contentTopic)
+        this.#following.wake()
+        await until(this, () => !this.#following.isFollowing(topic.contentTopic), signal)
+        return await this.#components.stores.discard(topic.contentTopic)
       case 'loadOlder':
         return await this.#ask(topic, signal, (one) => one.loadOlder(topic, call.count, signal))
       case 'sync':

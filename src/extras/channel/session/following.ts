@@ -5,7 +5,8 @@ import type { StoreContext } from '../../resume/context.ts'
 import { createFollower, type Follower } from '../../resume/follower.ts'
 import type { ResumeOptions } from '../../resume/options.ts'
 import type { OpenTopics } from '../tabs/open-topics.ts'
-import type { LeaderState, TabEvent } from '../tabs/tab-messages.ts'
+import type { TabGroup } from '../tabs/tab-group.ts'
+import type { LeaderState } from '../tabs/tab-messages.ts'
 import { OVERFLOW, type Topic, toKey } from '../topics.ts'
 import { createIntake } from './intake.ts'
 import type { Limits } from './limits.ts'
@@ -28,7 +29,7 @@ export interface FollowingSettings extends Pick<ResumeOptions, 'clock'> {
 export interface FollowingComponents {
   readonly stores: Stores
   readonly topics: OpenTopics
-  readonly emit: (event: TabEvent) => void
+  readonly tabs: TabGroup
   /** The corrected time in milliseconds. */
   readonly now: () => number
 }
@@ -82,7 +83,7 @@ export class Following {
 
   /** Keeps the archive within its limits until the signal is aborted. */
   async retain(signal: AbortSignal): Promise<void> {
-    const { stores, emit, now } = this.#components
+    const { stores, tabs, now } = this.#components
     const { maxMessages, maxBytes, limits } = this.#settings
     const needs = (): Promise<Need[]> => this.#needs.toKeep()
     const onOverflow = (contentTopic: string): void => {
@@ -90,7 +91,7 @@ export class Following {
         .putMany([], {
           marks: { [OVERFLOW + contentTopic]: true, [OVERFLOWN]: { maxMessages, maxBytes } }
         })
-        .then(() => emit({ type: 'marked', contentTopic }), stores.report)
+        .then(() => tabs.emit({ type: 'marked', contentTopic }), stores.report)
     }
     const onPruned = (contentTopic: string): void => {
       this.#needs.notePruned(contentTopic)
@@ -132,7 +133,7 @@ export class Following {
 
   /** Lets channels fetch their whole history again if the limits are higher than when it did not fit. */
   async #endOverflows(): Promise<void> {
-    const { stores, emit } = this.#components
+    const { stores, tabs } = this.#components
     const keys = [...(await stores.archive.getMarks(OVERFLOW)).keys()]
     if (keys.length === 0) {
       return
@@ -144,14 +145,14 @@ export class Following {
       await stores.archive.putMany([], {
         marks: Object.fromEntries(keys.map((key) => [key, undefined]))
       })
-      keys.forEach((key) => emit({ type: 'marked', contentTopic: key.slice(OVERFLOW.length) }))
+      keys.forEach((key) => tabs.emit({ type: 'marked', contentTopic: key.slice(OVERFLOW.length) }))
     }
   }
 
   async #follow(clients: Clients, signal: AbortSignal): Promise<void> {
-    const { stores, emit, now } = this.#components
+    const { stores, tabs, now } = this.#components
     const { clock, resume } = this.#settings
-    const { putMany, ...listeners } = createIntake(stores, emit, now)
+    const { putMany, ...listeners } = createIntake(stores, tabs, now)
     const follower = createFollower(
       { ...clients, archive: { ...stores.archive, putMany } },
       { clock, ...resume, ...listeners, onChange: this.#onChange }

@@ -6,7 +6,7 @@ import type { StoredMessage } from '../../../base/message/message.ts'
 import { hasErrorCode } from '../../../errors.ts'
 import type { Archive } from '../../archive/archive.ts'
 import { firstSeen } from '../../archive/arrivals.ts'
-import type { TabEvent } from '../tabs/tab-messages.ts'
+import type { TabGroup } from '../tabs/tab-group.ts'
 import type { Stores } from './stores.ts'
 
 /** A message is shown without being saved if no write ends for this long, as happens while a frozen tab is in a transaction. */
@@ -25,11 +25,7 @@ export interface Intake {
 }
 
 /** Creates the {@link Intake} of the leading tab. */
-export function createIntake(
-  stores: Stores,
-  emit: (event: TabEvent) => void,
-  now: () => number
-): Intake {
+export function createIntake(stores: Stores, tabs: TabGroup, now: () => number): Intake {
   const { archive } = stores
   const nextTimestamp = distinctTimes(now)
   let writes = 0
@@ -37,7 +33,7 @@ export function createIntake(
   const putMany: Archive['putMany'] = async (messages, options) => {
     const isConfirmed = (options?.confirmed?.length ?? 0) > 0 // They come from a store node.
     const show = (): void =>
-      emit({ type: 'unsaved', messages: messages.map((message) => ({ ...message, isConfirmed })) })
+      tabs.emit({ type: 'unsaved', messages: messages.map((one) => ({ ...one, isConfirmed })) })
     const before = writes
     const cancel = after(MAX_SAVING_MS, () => writes === before && show())
     try {
@@ -56,7 +52,7 @@ export function createIntake(
 
   return {
     putMany,
-    onEphemeral: (message) => emit({ type: 'ephemeral', message }),
+    onEphemeral: (message) => tabs.emit({ type: 'ephemeral', message }),
     onMisdated(message) {
       const { contentTopic, messageHash: originalHash } = message
       const copy = {

@@ -1,13 +1,12 @@
+import { wallNow } from '../../../base/lib/async/clock.ts'
 import type { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import type { Resolvers } from '../../../base/lib/async/resolvers.ts'
 import { ClosedError, InvalidArgumentError, StorageError } from '../../../errors.ts'
 import { watchDeletion } from '../../lib/deletion-notice.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
-import type { Connector } from '../connector/connector.ts'
 import { OpenTopics } from '../tabs/open-topics.ts'
 import { TabGroup } from '../tabs/tab-group.ts'
-import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
-import { createClock } from './clock.ts'
+import { toScope } from '../tabs/tab-messages.ts'
 import { Connection, type ConnectionSettings } from './connection.ts'
 import { startSending } from './sending.ts'
 import { openStores, type Stores, type StoresInit } from './stores.ts'
@@ -17,7 +16,7 @@ export interface Session {
   readonly stores: Stores
   readonly outbox: DurableOutbox
   readonly tabs: TabGroup
-  readonly connector: Connector
+  readonly connection: Connection
   readonly topics: OpenTopics
   /** Lets the calls of a consumer take turns in this tab, by the name of its mark. */
   readonly consumers: Map<string, Semaphore>
@@ -40,11 +39,11 @@ export type SessionInit = ConnectionSettings &
     readonly given?: Partial<Record<(typeof SHARED_OPTIONS)[number], unknown>>
   }
 
-type Parts = Omit<Session, 'leave'> & { readonly connection: Connection }
+type Parts = Omit<Session, 'leave'>
 
 interface OpenSession {
   readonly init: SessionInit
-  readonly opening: Promise<Omit<Session, 'leave'>>
+  readonly opening: Promise<Parts>
   readonly ending: AbortController
   /** Resolved once the storage is closed, or could not be opened. */
   readonly closed: Resolvers<void>
@@ -95,7 +94,7 @@ export async function joinSession(sessions: Sessions, init: SessionInit): Promis
         try {
           await opened.outbox.close() // Needs the connection, to finish its requests.
           await opened.tabs.close()
-          await opened.connector.nodes.release()
+          await opened.connection.connector.nodes.release()
           await opened.stores.archive.close()
         } finally {
           onClosed()
@@ -179,13 +178,11 @@ async function connectParts(
 ): Promise<Parts> {
   const { locks } = init
   const scope = toScope(init.name)
-  const emit = (event: TabEvent): void => tabs.emit(event)
-  const now = createClock(init, () => tabs.state)
-  const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
+  const now = (): number => init.clock?.() ?? wallNow() - (tabs.state.clockSkewMs ?? 0)
+  const topics = new OpenTopics(scope, locks, () => tabs.emit({ type: 'needs' }))
   const components = {
     stores,
     topics,
-    emit,
     now,
     isNodeAwaited,
     ended: ending.signal,
@@ -200,9 +197,7 @@ async function connectParts(
   })
   const connection = tabs.work
   tabs.messages.add(({ type }) => {
-    if (type === 'needs') {
-      connection.wake()
-    } else if (type === 'delete') {
+    if (type === 'delete') {
       ending.abort(createDeletedError())
     }
   })
@@ -215,7 +210,6 @@ async function connectParts(
   )
   return {
     connection,
-    connector: connection.connector,
     stores,
     outbox,
     tabs,
