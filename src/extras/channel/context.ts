@@ -4,7 +4,7 @@ import type { Topic } from './topics.ts'
 import type { Decoder } from './view/decoder.ts'
 
 /** What the parts of one channel share. */
-export interface ChannelContext<T> extends Omit<Session, 'leave'> {
+export interface ChannelContext<T> extends Session {
   readonly topic: Topic
   /** Identifies the topic. */
   readonly key: string

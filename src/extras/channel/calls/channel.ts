@@ -132,7 +132,6 @@ export function rowsOf<T>(channel: Channel<T>): Rows<T> {
 /** The public face of a channel: checks arguments, passes each call to the part that does the work, and ends them all. */
 class OpenChannel<T> implements Channel<T> {
   readonly onEphemeral: Channel<T>['onEphemeral']
-  readonly #session: Session
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #feed: Feed<T>
@@ -170,7 +169,6 @@ class OpenChannel<T> implements Channel<T> {
         }
       }
     }
-    this.#session = session
     this.#context = context
     this.#view = new View(context)
     this.#feed = new Feed(context, this.#view)
@@ -357,7 +355,7 @@ class OpenChannel<T> implements Channel<T> {
       await this.#view.erased?.(ended)
     }).catch(() => {})
     this.#releasing.abort(new ClosedError('the channel'))
-    await this.#session.leave()
+    await this.#context.leave()
     return error
   }
 

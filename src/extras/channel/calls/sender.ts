@@ -218,40 +218,31 @@ export class Sender<T> {
   }
 
   async #encode(data: T, ephemeral: boolean): Promise<Encoded> {
-    const { settings, tabs } = this.#context
+    const { settings, stores, tabs, topic, now } = this.#context
+    const { contentTopic } = topic
     const network = tabs.state.maxMessageBytes
     const limit = Math.min(
       settings.maxMessageBytes ?? network ?? DEFAULT_MAX_MESSAGE_BYTES,
       network ?? Infinity
     )
     try {
-      return await this.#encodeWithin(data, ephemeral, limit)
+      const writtenAt = this.#nextTime()
+      const content = await encodeContent(settings.codec, data, {
+        contentTopic,
+        writtenAt,
+        ephemeral,
+        maxPayloadBytes: limit
+      })
+      const { id, meta } = createIdentity(content, stores.secret, now())
+      const message = { contentTopic, ...content, meta }
+      assertMessage({ ...message, timestamp: writtenAt }, limit)
+      return { id, message }
     } catch (error) {
       if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
         error.message += `; if the nodes accept larger messages, raise ${limit === network ? 'network' : 'options'}.maxMessageBytes`
       }
       throw error
     }
-  }
-
-  async #encodeWithin(data: T, ephemeral: boolean, limit: number): Promise<Encoded> {
-    const {
-      settings,
-      stores,
-      topic: { contentTopic },
-      now
-    } = this.#context
-    const writtenAt = this.#nextTime()
-    const content = await encodeContent(settings.codec, data, {
-      contentTopic,
-      writtenAt,
-      ephemeral,
-      maxPayloadBytes: limit
-    })
-    const { id, meta } = createIdentity(content, stores.secret, now())
-    const message = { contentTopic, ...content, meta }
-    assertMessage({ ...message, timestamp: writtenAt }, limit)
-    return { id, message }
   }
 }
 

@@ -67,11 +67,9 @@ export class PageOverlay<T> {
 
   /** Counts the posts that the list has yet to load, before it gets to messages that the user does not see already. */
   countOlder(): number {
-    const { list, capacity } = this.#view
-    const missing = this.posts.filter(
-      ({ id, copy }) => copy.timestamp < capacity.end && !list.get(id)
-    )
-    return Math.max(0, Math.min(missing.length, capacity.count - list.countBefore(capacity.end)))
+    const { list, page } = this.#view
+    const missing = this.posts.filter(({ id, copy }) => copy.timestamp < page.end && !list.get(id))
+    return Math.max(0, Math.min(missing.length, page.count - list.countBefore(page.end)))
   }
 
   /** Opens the feed. The page is shown when that has loaded the messages of this browser. */
@@ -184,12 +182,12 @@ export class PageOverlay<T> {
 
   /** Returns the ids of the posts that newer ones push out. That includes the list's, which gets each answer oldest first. */
   #findSurplus(): Set<string> {
-    const { list, capacity } = this.#view
+    const { list, page } = this.#view
     const own = this.isEmpty ? [] : list.posts.filter(({ id }) => !this.#rows.has(id))
     const surplus = [...own, ...this.posts]
-      .filter((post) => toPagedTime(post) < capacity.end)
+      .filter((post) => toPagedTime(post) < page.end)
       .sort(byLoadingOrder)
-      .slice(capacity.count)
+      .slice(page.count)
     return new Set(surplus.map(({ id }) => id))
   }
 }

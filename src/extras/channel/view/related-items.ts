@@ -1,15 +1,10 @@
+import type { Content } from './channel-message.ts'
+
 /** A related message counts as at least this large, so that one limit in bytes also limits their number. */
 export const MIN_RELATED_BYTES = 512
 
-/** The part of a message's content that matters here. */
-interface Relation {
-  /** The id of the target. */
-  readonly about?: string | undefined
-  readonly sizeBytes: number
-}
-
 /** The messages that are about other messages, by the id of their target. Remembers for which targets some were dropped. */
-export class RelatedItems<Item extends { readonly content: Relation }> {
+export class RelatedItems<Item extends { readonly content: Content<unknown> }> {
   /** The sum of {@link toRelatedBytes}. */
   sizeBytes = 0
   /** None is empty. */
@@ -52,7 +47,7 @@ export class RelatedItems<Item extends { readonly content: Relation }> {
 }
 
 /** How much a related message counts towards the limits of a list. */
-export function toRelatedBytes({ sizeBytes }: Relation): number {
+export function toRelatedBytes({ sizeBytes }: Content<unknown>): number {
   return Math.max(sizeBytes, MIN_RELATED_BYTES)
 }
 

@@ -25,9 +25,6 @@ export interface Tally {
 
 /** Moves a tally over arrivals that are gone. */
 export function missUntil(tally: Tally, until: number): Tally {
-  if (until <= tally.until) {
-    return tally
-  }
   const range = { from: BigInt(tally.until + 1), to: BigInt(until + 1) }
   return { ...tally, until, missed: addRange(tally.missed ?? [], range).slice(-MAX_MISSED_RANGES) }
 }

@@ -179,7 +179,7 @@ export class Unread {
 
   /** Notes that the arrivals after `previous` and up to `last` are gone, unless the tally has not got that far. */
   miss(previous: number, last: number): void {
-    if (this.tally.until >= previous) {
+    if (previous <= this.tally.until && this.tally.until < last) {
       this.tally = missUntil(this.tally, last)
     }
   }

@@ -47,7 +47,7 @@ export class View<T> {
   /** Changes run one after the other, because decoding takes time. */
   readonly #changes = new Semaphore(1, Infinity)
   /** The page that is being loaded. The list takes only `count` messages from before `end`, however many the nodes send. */
-  #page: { readonly end: bigint; readonly count: number }
+  page: { readonly end: bigint; readonly count: number }
   /** How much of related messages the page may still bring, in bytes. */
   relatedRoom: number
   /** How many copies of related messages the list has got, whether it has kept them or not. */
@@ -63,10 +63,10 @@ export class View<T> {
   constructor(context: ChannelContext<T>) {
     const { history, pageSize, maxMessages, maxListBytes, about } = context.settings
     this.#context = context
-    this.#page = { end: MAX_TIME, count: history === 'all' ? Infinity : pageSize }
+    this.page = { end: MAX_TIME, count: history === 'all' ? Infinity : pageSize }
     this.#maxCount = Math.max(maxMessages, history === 'all' ? MAX_NEEDED_MESSAGES : pageSize)
     this.#maxBytes = maxListBytes
-    this.relatedRoom = toRelatedRoom(this.#page.count)
+    this.relatedRoom = toRelatedRoom(this.page.count)
     if (about !== undefined) {
       this.list.present = (message) => message
     }
@@ -81,25 +81,20 @@ export class View<T> {
   /** Returns the placeholder of a message from outside the storage, if the storage knows that it is deleted. */
   findPlaceholder?(facts: Facts<T>): Promise<Content<T> | undefined>
 
-  /** The list takes only the newest `count` messages from before `end`. */
-  get capacity(): { readonly end: bigint; readonly count: number } {
-    return this.#page
-  }
-
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
     const oldest = await this.read()
     const now = fromMilliseconds(this.#context.now())
     const end = oldest !== undefined && oldest < now ? oldest : now
-    this.#page = { end, count: Math.max(0, this.#page.count - this.list.size) }
+    this.page = { end, count: Math.max(0, this.page.count - this.list.size) }
     this.endPage()
   }
 
   /** Makes room for older messages, also beyond the limits, because the app has asked for them. */
   async extend<Result>(count: number, load: () => Promise<Result>): Promise<Result> {
     const { list } = this
-    const end = this.since > this.#page.end ? this.since : this.#page.end
-    this.#page = { end, count: list.countBefore(end) + count }
+    const end = this.since > this.page.end ? this.since : this.page.end
+    this.page = { end, count: list.countBefore(end) + count }
     this.#maxCount = Math.max(this.#maxCount, list.size + count)
     this.relatedRoom = toRelatedRoom(count)
     this.#isExtending = true
@@ -113,9 +108,9 @@ export class View<T> {
 
   /** Ends the page if it is full, or the last one. Messages that arrive late then make the list longer, and push none out. */
   endPage(isLast = false): void {
-    const { end, count } = this.#page
+    const { end, count } = this.page
     if (isLast || (this.since > 0n && this.list.countBefore(end) >= count && !this.#isExtending)) {
-      this.#page = { end: 0n, count: Infinity }
+      this.page = { end: 0n, count: Infinity }
     }
   }
 
@@ -216,7 +211,7 @@ export class View<T> {
       this.since = next
       if (!message.isConfirmed && this.since > future) {
         // It was dated by a wrong clock. If such messages filled the page, new ones would be too old for it.
-        this.#page = { ...this.#page, count: this.#page.count + 1 }
+        this.page = { ...this.page, count: this.page.count + 1 }
       }
       if (isSpent || this.#isOverLimit(1)) {
         since = this.since
@@ -352,7 +347,7 @@ export class View<T> {
   #isOverLimit(more: number): boolean {
     const { list } = this
     return (
-      list.countBefore(this.#page.end) + more > this.#page.count ||
+      list.countBefore(this.page.end) + more > this.page.count ||
       list.countBefore(MAX_TIME) + more > this.#maxCount ||
       (list.sizeBytes > this.#maxBytes && list.size > 1 && !this.#isExtending)
     )
