@@ -214,7 +214,6 @@ class OpenChannel<T> implements Channel<T> {
       this.#releasing.abort(error)
       this.close().catch(() => {})
     }
-    const onLost = (): void => lose(ended.reason as Error)
     const remove = tabs.messages.add((message) => {
       if (
         message.type === 'forget' &&
@@ -224,11 +223,8 @@ class OpenChannel<T> implements Channel<T> {
         lose(new StorageError('lost', 'the topic was deleted by forgetTopic()'))
       }
     })
-    ended.addEventListener('abort', onLost)
-    released.addEventListener('abort', () => {
-      ended.removeEventListener('abort', onLost)
-      remove()
-    })
+    ended.addEventListener('abort', () => lose(ended.reason as Error), { signal: released })
+    released.addEventListener('abort', remove)
     settings.deletion?.start(OpenChannel.partsOf(this))
     await (settings.about && this.#relations.open())
     await this.#history.open()

@@ -40,12 +40,13 @@ type Clients = Pick<StoreContext, 'node' | 'store' | 'filter'>
 export class Following {
   /** Set while there is a node. */
   follower: Follower | undefined
+  /** The topics that are open in any tab. */
+  topics: readonly Topic[] = []
   readonly #components: FollowingComponents
   readonly #settings: FollowingSettings
   readonly #needs: Needs
   readonly #onChange: () => void
   readonly #pauses = new Pauses()
-  #topics: readonly Topic[] = []
 
   constructor(components: FollowingComponents, settings: FollowingSettings, onChange: () => void) {
     const { stores } = components
@@ -63,17 +64,12 @@ export class Following {
 
   get states(): LeaderState['topics'] {
     return Object.fromEntries(
-      this.#topics.map((topic) => [toKey(topic), this.follower?.stateOf(topic)])
+      this.topics.map((topic) => [toKey(topic), this.follower?.stateOf(topic)])
     )
   }
 
-  /** The topics that are open in any tab. */
-  get topics(): readonly Topic[] {
-    return this.#topics
-  }
-
   isFollowing(contentTopic: string): boolean {
-    return !!this.follower && this.#topics.some((topic) => topic.contentTopic === contentTopic)
+    return !!this.follower && this.topics.some((topic) => topic.contentTopic === contentTopic)
   }
 
   /** Looks for new topics. */
@@ -173,7 +169,7 @@ export class Following {
       const { waking } = this.#pauses
       const topics = await this.#needs.toFetch(this.#settings.maxMessages, this.#settings.maxBytes)
       signal.throwIfAborted()
-      this.#topics = topics
+      this.topics = topics
       follower.setTopics(topics)
       this.#onChange()
       await this.#pauses.wait(TOPICS_INTERVAL_MS, waking, signal)
