@@ -12,7 +12,8 @@ const count = Number(TIME_LIMITS_SEEDS ?? runs(100))
 
 /** Seeds with rare cases, each of which has shown a fault in the library or in a rule. */
 const RARE_SEEDS = [
-  867058, 867159, 901743, 902728, 910465, 910857, 913883, 915096, 940426, 940708, 942599, 950152
+  444, 867058, 867159, 901743, 902728, 910465, 910857, 913883, 915096, 940426, 940708, 942599,
+  950152
 ]
 const counted = Array.from({ length: count }, (_, index) => seed + index)
 const seeds = isLong && !TIME_LIMITS_SEEDS ? [...counted, ...RARE_SEEDS] : counted
