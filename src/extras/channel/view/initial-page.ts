@@ -7,7 +7,6 @@ import type { DecodedMessage } from '../../../base/message/decoded-message.ts'
 import { readWrittenAt } from '../../../base/message/identity.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
 import type { DecodedPage } from '../../../store/paging/decoded-page.ts'
-import { isOnTopic } from '../topics.ts'
 import {
   type ChannelMessage,
   type Copy,
@@ -60,7 +59,9 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
   const rows: Rows<T> = new Map()
   for (const message of messages) {
     const { id, data, anchor, meta = '' } = message
-    const isHere = isOnTopic({ contentTopic, pubsubTopic }, message)
+    const isHere =
+      message.contentTopic === contentTopic &&
+      (pubsubTopic === undefined || message.pubsubTopic === pubsubTopic)
     const about = isHere ? findTarget(data, options) : null
     if (about === null) {
       continue
