@@ -6,6 +6,7 @@ import { hasErrorCode } from '../../errors.ts'
 import type { MessagePage } from '../model/page.ts'
 import { type LookUpInit, lookUp, toLookUpError } from '../session/look-up.ts'
 import { toNamedShards } from '../session/open-shards.ts'
+import { hasTopics } from '../session/shards.ts'
 import type { WalkInit } from '../walk/strategy.ts'
 import { GRACE, needsFirst } from './grace.ts'
 import { connectListed, countListed } from './listed-walk.ts'
@@ -56,7 +57,9 @@ async function* findAll(
       if (found.length === 0) {
         const first = sources.missing.find(({ isFirst }) => isFirst)
         if (first && needsFirst(init)) {
-          throw new FirstNodeError('', first, 'pass strategy: sources(1)')
+          const mayBeOtherShard = first.listIndex > 0 && !hasTopics(walkInit.criteria)
+          const within = mayBeOtherShard ? 'name your topics in `within`, ' : ''
+          throw new FirstNodeError('', first, `${within}pass strategy: sources(1)`)
         }
         return
       }

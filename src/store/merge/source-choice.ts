@@ -57,10 +57,12 @@ export abstract class SourceChoice {
     )
   }
 
-  /** True for the first listed node of a shard. Without topics, any node that was never reached might be that, so only the top one counts. */
+  /** True for the first listed node of a shard. One that states no shards counts if those before it lack one that the query covers. */
   isFirst(peer: ServicePeer): boolean {
-    const [top, ...others] = this.#findListed(1)
-    return peer === top || selectServers(others, this.init.criteria).includes(peer)
+    const first = this.#findListed(1)
+    const before = first.slice(0, first.indexOf(peer))
+    const isLacking = findUnserved(before, this.shards, this.network).length > 0
+    return first.includes(peer) && (isLacking || Boolean(peer.shards?.length))
   }
 
   /** Returns the shards that none of some nodes serves. */

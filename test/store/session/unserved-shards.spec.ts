@@ -361,3 +361,60 @@ describe('has and lookup, at nodes with different shards', () => {
     expect(await new StoreClient(peers).has([hash])).to.deep.equal([true])
   })
 })
+
+describe('calls without topics, next to a listed node that was never reached', () => {
+  useFakeClock({ mode: 'auto' })
+
+  const hash = messageHash(PUBSUB_TOPIC, messageAt(1n, 'one'))
+  const absent = new Uint8Array(32)
+  const unknown = node('unknown', undefined)
+  const others: Record<string, FakePeer> = {
+    dead: { ...unknown, dial: () => Promise.reject(new ConnectionError('down')) },
+    silent: { ...unknown, answer: ({ signal }) => never(signal) }
+  }
+
+  function listed(...nodes: FakePeer[]): StoreClient {
+    const peers = nodes.map((one, listIndex) => ({ ...one, listIndex }))
+    return new StoreClient(new FakePeers(peers, { clusterId: 1, shards: [2, 3] }))
+  }
+
+  for (const [state, other] of Object.entries(others)) {
+    it(`throw if it is ${state} and the first node lacks a shard`, async () => {
+      const store = listed(node('two', [2], true), other)
+      await warningsOf(async () => {
+        for (const call of [
+          () => store.has([hash, absent]),
+          () => collect(store.lookup([absent])),
+          () => store.count({}),
+          () => collect(store.query({}))
+        ]) {
+          const { message } = await failureOf('ERR_INCOMPLETE_HISTORY', call)
+          expect(message).to.contain('unknown')
+        }
+        expect(await store.has([absent]).catch(String)).to.contain('`within`')
+        expect(await store.page({})).to.include({ completeness: 'unverifiable' })
+      })
+    })
+
+    it(`need no ${state} node if they find everything, or know the shard`, async () => {
+      const store = listed(node('two', [2], true), other)
+      expect(await store.has([hash])).to.deep.equal([true])
+      expect(await store.has([absent], { within: { pubsubTopic: PUBSUB_TOPIC } })).to.deep.equal([
+        false
+      ])
+      expect(await store.count({ pubsubTopic: PUBSUB_TOPIC })).to.equal(1)
+    })
+
+    it(`need no ${state} node if those before it serve all of the network's shards`, async () => {
+      for (const nodes of [
+        [node('both', [2, 3], true), other],
+        [node('both', [2, 3], true), other, node('more', [2, 3, 4])],
+        [node('two', [2], true), node('three', [3]), other]
+      ]) {
+        const store = listed(...nodes)
+        expect(await store.has([hash, absent])).to.deep.equal([true, false])
+        expect(await store.count({})).to.equal(1)
+      }
+    })
+  }
+})
