@@ -15,21 +15,15 @@ import { SourceSet } from './source-set.ts'
 const EMPTY_PAGE = { messages: [], rejected: [], position: '', peerId: '', protocol: '' }
 
 /** Looks up hashes at one of the listed nodes, and those that it lacks at the others. */
-export function lookUpListed(
+export async function* lookUpListed(
   init: LookUpInit,
-  hashes: readonly Uint8Array[]
+  hashes: readonly Uint8Array<ArrayBuffer>[]
 ): AsyncGenerator<readonly StoredMessage[]> {
-  return findAll(init, new Map(hashes.map((hash) => [toHex(hash), new Uint8Array(hash)])))
-}
-
-async function* findAll(
-  init: LookUpInit,
-  rest: Map<string, Uint8Array>
-): AsyncGenerator<readonly StoredMessage[]> {
-  if (rest.size === 0 || countListed(init) < MERGED_NODES) {
-    yield* lookUp(init, [...rest.values()])
+  if (hashes.length === 0 || countListed(init) < MERGED_NODES) {
+    yield* lookUp(init, hashes)
     return
   }
+  const rest = new Map(hashes.map((hash) => [toHex(hash), hash]))
   async function* begin({ peerId, signal }: WalkInit): AsyncGenerator<MessagePage> {
     for await (const messages of lookUp({ ...init, peerId, signal }, [...rest.values()])) {
       yield { ...EMPTY_PAGE, messages, completeness: 'more' }
