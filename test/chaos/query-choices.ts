@@ -39,11 +39,6 @@ export function pickStrategy(random: Random, isLegacy: boolean): StrategyChoice 
       name: `sources(${nodeCount})`,
       strategy: sources(nodeCount, { nodeTimeoutMs }),
       isMerged: true
-    },
-    {
-      name: `sources(${nodeCount}) of parallel(${count})`,
-      strategy: sources(nodeCount, { nodeTimeoutMs, strategy: parallel(count) }),
-      isMerged: true
     }
   ]
   const isAlone = random.chance(0.6) || isLegacy

@@ -40,7 +40,7 @@ export async function* lookUpListed(
     position: { digest: '' },
     encodePosition: () => ''
   }
-  const options = { count: MERGED_NODES, strategy: { begin }, patience: GRACE }
+  const options = { count: MERGED_NODES, begin, patience: GRACE }
   const sources = new SourceSet(walkInit, network, { ...options, mode: 'look-up' })
   try {
     while (rest.size > 0) {

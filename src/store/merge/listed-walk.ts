@@ -104,8 +104,7 @@ class ListedWalk implements Walk<MessagePage> {
 }
 
 function mergeRequest(init: WalkInit, network: NetworkConfig): ShardWalk {
-  const strategy = { begin: walk }
-  const options = { count: MERGED_NODES, strategy, patience: GRACE, mode: 'listed' } as const
+  const options = { count: MERGED_NODES, begin: walk, patience: GRACE, mode: 'listed' } as const
   const sources = new SourceSet(init, network, options)
   const merged = new MergedWalk(sources)
   return {

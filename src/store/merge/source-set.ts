@@ -28,7 +28,7 @@ export interface Patience {
 /** Which nodes a merge reads, and how. */
 export interface MergeOptions extends ChoiceOptions {
   /** Reads one node. */
-  readonly strategy: WalkStrategy
+  readonly begin: WalkStrategy['begin']
   readonly patience: Patience
 }
 
@@ -112,7 +112,7 @@ export class SourceSet extends SourceChoice {
   /** Starts to read a node, in place of an earlier source for it. */
   #open(peer: ServicePeer, role: Role): Source {
     const position = { ...this.position, recent: this.init.position.recent }
-    const source = new Source({ ...this.init, position }, this.#options.strategy, peer, role)
+    const source = new Source({ ...this.init, position }, this.#options.begin, peer, role)
     const earlier = this.find(peer)
     earlier?.stop()
     this.all = [...this.all.filter((one) => one !== earlier), source]

@@ -49,7 +49,7 @@ export class Source {
   readonly since: bigint | undefined
   readonly role: Role
   readonly queue = new MessageQueue()
-  readonly running: RunningWalk<MessagePage>
+  readonly running: RunningWalk
   /** The rejected entries that no merged page has reported yet. */
   readonly rejected: RejectedEntry[] = []
   /** The latest page. */
@@ -76,7 +76,7 @@ export class Source {
   /** The first of those that lies past the end of the time range. */
   #beyond: Uint8Array | undefined
 
-  constructor(init: WalkInit, strategy: WalkStrategy, peer: ServicePeer, role: Role) {
+  constructor(init: WalkInit, begin: WalkStrategy['begin'], peer: ServicePeer, role: Role) {
     this.role = role
     this.peer = peer
     this.peerId = peer.peerId
@@ -93,7 +93,7 @@ export class Source {
       onMet: undefined
     }
     const own = { peerId: peer.peerId, onSkipped, mayRepeatHashes: true }
-    this.running = new RunningWalk(strategy, { ...init, ...listing, ...own })
+    this.running = new RunningWalk(begin, { ...init, ...listing, ...own })
   }
 
   get state(): SourceState {
@@ -117,7 +117,7 @@ export class Source {
     if (this.arrival === undefined) {
       this.askedAtMs = monotonicNow()
       this.arrival = this.running.ask().then(
-        (page) => this.#receive(page as MessagePage),
+        (page) => this.#receive(page),
         (error: unknown) => {
           this.error ??= toCause(error)
         }

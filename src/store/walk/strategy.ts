@@ -65,20 +65,18 @@ export function assertStrategy(strategy: WalkStrategy | null): void {
 }
 
 /** A walk whose pages can be prefetched, and which can be stopped at any time. */
-export class RunningWalk<Page extends MessagePage> {
+export class RunningWalk {
   readonly deadline: Deadline
-  readonly #pages: AsyncGenerator<Page>
+  readonly #pages: AsyncGenerator<MessagePage>
 
-  constructor(strategy: WalkStrategy<Page>, init: WalkInit) {
+  constructor(begin: WalkStrategy['begin'], init: WalkInit) {
     this.deadline = new Deadline([init.signal])
-    this.#pages = strategy.begin({ ...init, signal: this.deadline.signal })
+    this.#pages = begin({ ...init, signal: this.deadline.signal })
   }
 
-  /** Requests the next page; undefined after the last one. You may await it later: a rejection is never unhandled. */
-  ask(): Promise<Page | undefined> {
-    const page = this.#pages.next().then(({ value }) => value as Page | undefined)
-    page.catch(() => undefined)
-    return page
+  /** Requests the next page. Don't call it after the last one. */
+  ask(): Promise<MessagePage> {
+    return this.#pages.next().then(({ value }) => value as MessagePage)
   }
 
   /** Aborts pending requests. */

@@ -4,7 +4,6 @@ import { toPubsubTopic } from 'waku-light/message'
 import {
   type MessagePage,
   parallel,
-  type SourcesPage,
   StoreClient,
   type StoredMessage,
   sources,
@@ -143,59 +142,47 @@ describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
 describe(`strategies, nodes with gaps (seed ${seed}) [long]`, () => {
   useFakeClock({ mode: 'auto' })
 
-  const cases: Record<
-    string,
-    (given: Scenario) => [WalkStrategy<SourcesPage>, ...WalkStrategy<SourcesPage>[]]
-  > = {
-    sources: () => [sources('all')],
-    'sources, each read whole or in pieces': ({ walks }) => [
-      sources('all'),
-      sources('all', { strategy: parallel(walks) })
-    ]
-  }
-  for (const [name, walkersOf] of Object.entries(cases)) {
-    it(`${name}: deliver the union once and in order, and report what each node lacks [ST-7]`, () =>
-      check(async (given) => {
-        const world = setUp(given, {})
-        const { messages, pages } = await walk(world, given, walkersOf(given))
-        expect(hashesOf(messages)).to.deep.equal(world.union)
-        for (const [node, held] of world.held.entries()) {
-          const lacked = pages
-            .flatMap(({ lacks }) => lacks)
-            .filter(({ peerId }) => peerId === `node ${node}`)
-            .flatMap(({ messages }) => hashesOf(messages))
-          const truth = world.union.filter((hash) => !held.includes(hash))
-          expect(lacked.sort()).to.deep.equal(truth.sort())
-        }
-        expect(pages.at(-1)?.sources.map(({ state }) => state)).to.deep.equal(
-          world.held.map(() => 'complete')
-        )
-        expect(world.peers.pending).to.equal(0)
-      }, 100))
+  it('sources: deliver the union once and in order, and report what each node lacks [ST-7]', () =>
+    check(async (given) => {
+      const world = setUp(given, {})
+      const { messages, pages } = await walk(world, given, [sources('all')])
+      expect(hashesOf(messages)).to.deep.equal(world.union)
+      for (const [node, held] of world.held.entries()) {
+        const lacked = pages
+          .flatMap(({ lacks }) => lacks)
+          .filter(({ peerId }) => peerId === `node ${node}`)
+          .flatMap(({ messages }) => hashesOf(messages))
+        const truth = world.union.filter((hash) => !held.includes(hash))
+        expect(lacked.sort()).to.deep.equal(truth.sort())
+      }
+      expect(pages.at(-1)?.sources.map(({ state }) => state)).to.deep.equal(
+        world.held.map(() => 'complete')
+      )
+      expect(world.peers.pending).to.equal(0)
+    }, 100))
 
-    it(`${name}: deliver everything from nodes that never fail, once and in order of time`, () =>
-      check(async (given) => {
-        const world = setUp(given, { hasFaults: true })
-        const { messages, pages } = await walk(world, given, walkersOf(given))
-        const delivered = hashesOf(messages)
-        expect(new Set(delivered).size).to.equal(delivered.length)
-        expect(delivered.filter((hash) => !world.union.includes(hash))).to.deep.equal([])
-        const times = messages.map(({ timestamp = 0n }) => timestamp)
-        expect(times).to.deep.equal(
-          [...times].sort((a, b) => (a === b ? 0 : a < b === given.forward ? -1 : 1))
+  it('sources: deliver everything from nodes that never fail, once and in order of time', () =>
+    check(async (given) => {
+      const world = setUp(given, { hasFaults: true })
+      const { messages, pages } = await walk(world, given, [sources('all')])
+      const delivered = hashesOf(messages)
+      expect(new Set(delivered).size).to.equal(delivered.length)
+      expect(delivered.filter((hash) => !world.union.includes(hash))).to.deep.equal([])
+      const times = messages.map(({ timestamp = 0n }) => timestamp)
+      expect(times).to.deep.equal(
+        [...times].sort((a, b) => (a === b ? 0 : a < b === given.forward ? -1 : 1))
+      )
+      const dropped = new Set(
+        pages.flatMap((page) =>
+          page.sources.filter(({ state }) => state === 'dropped').map(({ peerId }) => peerId)
         )
-        const dropped = new Set(
-          pages.flatMap((page) =>
-            page.sources.filter(({ state }) => state === 'dropped').map(({ peerId }) => peerId)
-          )
-        )
-        for (const [node, held] of world.held.entries()) {
-          const failed = given.faults[node]?.some((fault) => fault !== undefined)
-          if (!dropped.has(`node ${node}`) && failed !== true) {
-            expect(held.filter((hash) => !delivered.includes(hash))).to.deep.equal([])
-          }
+      )
+      for (const [node, held] of world.held.entries()) {
+        const failed = given.faults[node]?.some((fault) => fault !== undefined)
+        if (!dropped.has(`node ${node}`) && failed !== true) {
+          expect(held.filter((hash) => !delivered.includes(hash))).to.deep.equal([])
         }
-        expect(world.peers.pending).to.equal(0)
-      }, 100))
-  }
+      }
+      expect(world.peers.pending).to.equal(0)
+    }, 100))
 })
