@@ -1,5 +1,5 @@
-import { sha256 } from '@noble/hashes/sha2.js'
 import { compareBytes, encodeText } from '../lib/bytes.ts'
+import { hashParts, type WakuMessage } from './message.ts'
 
 /** The fields by which messages are sorted: the timestamp, then the hash. */
 export interface SortKey {
@@ -19,19 +19,11 @@ export function compareMessages(a: SortKey, b: SortKey): number {
  * The fields by which nodes with a legacy store protocol order a message: a digest of topic and payload takes the
  * place of the message hash. The digest is computed lazily, because most comparisons need the timestamp only.
  */
-export function legacySortKey(message: {
-  readonly timestamp?: bigint | undefined
-  readonly contentTopic: string
-  readonly payload: Uint8Array
-}): SortKey {
+export function legacySortKey(message: WakuMessage): SortKey {
   return {
     timestamp: message.timestamp,
     get messageHash() {
-      return sha256
-        .create()
-        .update(encodeText(message.contentTopic))
-        .update(message.payload)
-        .digest()
+      return hashParts([encodeText(message.contentTopic), message.payload])
     }
   }
 }

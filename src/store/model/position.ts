@@ -1,4 +1,3 @@
-import { toString as toText } from 'uint8arrays/to-string'
 import { fromBase64, toBase64 } from '../../base/lib/base64url.ts'
 import { compareBytes, encodeText, isSame } from '../../base/lib/bytes.ts'
 import { unwrap } from '../../base/lib/input.ts'
@@ -232,7 +231,7 @@ function parseToken(token: string): WalkPosition | undefined {
   try {
     // Anything that does not have this shape throws below, or its digest differs.
     const [version, digest, node, last, recent = '', gap] = JSON.parse(
-      toText(fromBase64(unwrap(token)))
+      new TextDecoder().decode(fromBase64(unwrap(token)))
     ) as TokenContent
     return [1, 2, 3].includes(version)
       ? {
