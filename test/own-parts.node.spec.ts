@@ -60,7 +60,6 @@ const CALLS: [string, (keyof typeof METHODS)[], (parts: Parts) => unknown][] = [
   ],
   ['follow', ['filter'], ({ store, filter }) => store.follow(criteria, { filter })],
   ['LightPushClient', ['store'], ({ node, store }) => new LightPushClient(node, { store })],
-  ['LightPushClient', ['store'], ({ node, store }) => new LightPushClient({ ...node, store })],
   ['createOutbox', ['store', 'lightPush'], (p) => createOutbox({ ...p, storage: memoryStorage() })],
   [
     'uploadFile',

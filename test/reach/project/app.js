@@ -7,7 +7,7 @@ export async function run(serviceNode, name) {
   const contentTopic = `/reach/1/${name}/proto`
   const node = await createLightNode({ serviceNodes: [serviceNode] })
   const store = new StoreClient(node)
-  const lightPush = new LightPushClient({ ...node, store })
+  const lightPush = new LightPushClient(node, { store })
   const payload = new TextEncoder().encode(name)
   await lightPush.push({ contentTopic, payload }, { confirm: 'stored' })
   const texts = []

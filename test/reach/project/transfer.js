@@ -13,7 +13,7 @@ export async function transfer(createLightNode, serviceNode, name) {
   const node = await createLightNode({ serviceNodes: [serviceNode] })
   try {
     const store = new StoreClient(node)
-    const lightPush = new LightPushClient({ ...node, store })
+    const lightPush = new LightPushClient(node, { store })
     for (const payload of payloads) {
       const confirm = payload === payloads.at(-1) ? 'stored' : undefined
       const { status } = await lightPush.push({ contentTopic, payload }, { confirm })
