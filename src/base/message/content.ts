@@ -110,21 +110,14 @@ export function callEncode<Input>(
   })
 }
 
-/**
- * Calls `decode`, and checks the shape of its result. Returns a promise only if the codec does.
- *
- * @param mayBeEmpty - accepts `{}` as a message without data
- */
+/** Calls `decode`, and checks the shape of its result. Returns a promise only if the codec does. */
 export function callDecode<T>(
   codec: Codec<T, never>,
-  message: WakuMessage,
-  mayBeEmpty = false
+  message: WakuMessage
 ): DecodedContent<T> | Promise<DecodedContent<T>> {
   const decoding = explainMessageType(codec, () => codec.decode(message))
   return whenReady(decoding, (content) => {
-    const isEmpty =
-      mayBeEmpty && content?.constructor === Object && Object.keys(content).length === 0
-    if (!('data' in Object(content)) && !isEmpty) {
+    if (!('data' in Object(content))) {
       throw new InvalidArgumentError('codec.decode', `must return { data }; ${USE_PROTOBUF}`)
     }
     return content

@@ -137,7 +137,7 @@ export function encrypted<T, Input = T>(
         throw new DecryptionError('the message is not signed by an expected author')
       }
       const writtenAt = readStamp(padding, atCall.contentTopic)
-      const { data } = await callDecode(codec, { ...atCall, payload, version: 0 }, true)
+      const { data } = await callDecode(codec, { ...atCall, payload, version: 0 })
       return { data, signer, ...definedOnly({ writtenAt, ephemeral: readLifetime(padding) }) }
     }
   }

@@ -88,12 +88,6 @@ describe('protobuf', () => {
     expect(await read(codec)).to.deep.include({ messages: [], undecodable: 1 })
   })
 
-  it('still decrypts for a codec that returns no data', async () => {
-    const codec = WRAPPERS.encrypted({ ...json(), decode: () => ({}) as never })
-    await push(1, codec)
-    expect((await read(codec)).messages).to.have.length(1)
-  })
-
   it('still encrypts a payload that a codec gives as an array', async () => {
     const codec = { ...json(), encode: () => ({ payload: [0x31] as never }) }
     await push(1, WRAPPERS.encrypted(codec))
