@@ -22,7 +22,6 @@ import {
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { metric } from '../../service-node/test/helpers/metric.ts'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
-import { replayId } from '../../src/base/message/identity.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
@@ -378,7 +377,7 @@ describe('data that was stored', () => {
           if (room.storage === 'SQLite') {
             /** Removes all messages, as retention does. At last, it also forgets their receipts. */
             async function prune(forgets = false): Promise<void> {
-              const { archive, outbox } = await inFile().storage.open({ identify: replayId })
+              const { archive, outbox } = await inFile().storage.open({})
               await archive.prune({ maxCount: 0 })
               await archive.updateReceipts(forgets ? await archive.receipts() : [], () => undefined)
               await Promise.all([archive.close(), outbox.close?.()])

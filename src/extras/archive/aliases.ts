@@ -1,4 +1,4 @@
-import { aliasOf } from '../../base/message/identity.ts'
+import { aliasOf, replayId } from '../../base/message/identity.ts'
 import type { ChannelArchive, Receipt } from './channel-archive.ts'
 
 /** This mark says that each receipt can be found by the public id of its message. Releases before archive 6 did not index that. */
@@ -19,7 +19,7 @@ export async function findCopies(
   for await (const message of archive.walk()) {
     const alias = aliasOf(message)
     if (alias !== undefined) {
-      aliases.set(archive.identify(message), alias)
+      aliases.set(replayId(message), alias)
     }
   }
   await archive

@@ -1,5 +1,4 @@
 import type { Identity } from '../../base/message/identity.ts'
-import type { StoredMessage } from '../../base/message/message.ts'
 import type { DatabaseOptions } from '../lib/database.ts'
 import type { Archive, ArchivedMessage, ArchiveKey, Coverage } from './archive.ts'
 
@@ -13,7 +12,7 @@ export interface Receipt extends ArchiveKey {
    * in the same transaction are numbered in timestamp order.
    */
   readonly seq: number
-  /** The id that all copies of the message share. See {@link ChannelArchiveInit.identify}. */
+  /** The id that all copies of the message share. It is its {@link replayId}, and part of the storage format. */
   readonly id: string
   /**
    * Additional ids under which {@link ChannelArchive.findReceipts} finds this record. For example,
@@ -117,7 +116,7 @@ export type ArrivalEvent = [
 ]
 
 /** The archive of channels, which also keeps a {@link Receipt} of each message. */
-export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
+export interface ChannelArchive extends Archive {
   /**
    * Returns receipts (the records of each message's arrival) in order of arrival. If you omit the
    * query, returns the receipts for all topics.
@@ -172,12 +171,6 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
 
 /** Options for opening a {@link ChannelArchive}. */
 export interface ChannelArchiveInit {
-  /**
-   * Returns a short id for a message. All copies of the message, such as one that was resent with a
-   * new timestamp, must get the same id. The id is persisted, so it is part of the storage format.
-   * This function must not throw.
-   */
-  readonly identify: (message: StoredMessage) => string
   /**
    * Called with an error and the cause when the archive's database is lost.
    *

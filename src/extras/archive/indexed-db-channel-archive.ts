@@ -25,23 +25,19 @@ const RESERVE_BYTES = 262_144
  */
 export async function openChannelArchive(
   name: string,
-  { identify, onLost }: ChannelArchiveInit,
+  { onLost }: ChannelArchiveInit,
   mustExist = false
 ): Promise<ChannelArchive> {
   const { archive, runner, arrivals } = await openArchiveStore(name, {
     survives: mustExist && !onLost ? [] : ['cleared'],
     shouldExist: mustExist,
     onLost,
-    prepare: (database) => addMissingReceipts(database, identify),
-    keeper: {
-      admit: (transaction, messages) => withoutRemoved(transaction, messages, identify),
-      add: (transaction, messages) => addReceipts(transaction, messages, identify)
-    }
+    prepare: addMissingReceipts,
+    keeper: { admit: withoutRemoved, add: addReceipts }
   })
   const run = runner()
   const result: ChannelArchive = {
     ...archive,
-    identify,
     reserveBytes: RESERVE_BYTES,
     async has(given, { signal } = {}) {
       const hashes = toHashes(given)

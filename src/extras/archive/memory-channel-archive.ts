@@ -1,12 +1,7 @@
 import { toHex } from '../../base/lib/bytes.ts'
 import { Listeners } from '../../base/lib/listeners.ts'
 import type { ArchivedMessage } from './archive.ts'
-import type {
-  ArrivalEvent,
-  ChannelArchive,
-  ChannelArchiveInit,
-  Receipt
-} from './channel-archive.ts'
+import type { ArrivalEvent, ChannelArchive, Receipt } from './channel-archive.ts'
 import { toHashes } from './input.ts'
 import { createMemoryStore } from './memory-archive.ts'
 import {
@@ -28,7 +23,7 @@ interface TopicReceipts {
 }
 
 /** Creates the archive of a channel that has no storage. */
-export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): ChannelArchive {
+export function createMemoryChannelArchive(): ChannelArchive {
   const { archive, marks, remove } = createMemoryStore(admit)
   const arrivals = new Listeners<ArrivalEvent>()
   const topics = new Map<string, TopicReceipts>()
@@ -42,7 +37,7 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
 
   function addReceipts(contentTopic: string, messages: readonly ArchivedMessage[]): Receipt[] {
     const topic = topicOf(contentTopic)
-    const receipts = toReceipts(messages, topic.lastSeq, identify)
+    const receipts = toReceipts(messages, topic.lastSeq)
     for (const receipt of receipts) {
       topic.lastSeq = receipt.seq
       add(receipt)
@@ -61,8 +56,7 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
   function admit(message: ArchivedMessage): boolean {
     const { contentTopic, messageHash } = message
     const isRemoved =
-      marks.has(toRemovalKey(contentTopic)) &&
-      toRemovalKeys(message, identify(message)).some((key) => marks.has(key))
+      marks.has(toRemovalKey(contentTopic)) && toRemovalKeys(message).some((key) => marks.has(key))
     if (isRemoved && !dropped.has(toHex(messageHash))) {
       addReceipts(contentTopic, [message]).forEach((one) => replace(one, toRemoved(one)))
     }
@@ -93,7 +87,6 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
 
   const result: ChannelArchive = {
     ...archive,
-    identify,
     async has(given, options) {
       const hashes = toHashes(given)
       const found = await archive.has(hashes, options)

@@ -1,4 +1,5 @@
 import { toHex } from '../../base/lib/bytes.ts'
+import { replayId } from '../../base/message/identity.ts'
 import type { ArchivedMessage } from './archive.ts'
 import type { ChannelArchive, Receipt } from './channel-archive.ts'
 import { isKept } from './receipts.ts'
@@ -21,7 +22,7 @@ export class ReceiptFinder {
     const { contentTopic } = message
     const hash = toHex(message.messageHash)
     if (!this.#byHash.has(hash)) {
-      this.#remember(await archive.findReceipts(contentTopic, [archive.identify(message)]))
+      this.#remember(await archive.findReceipts(contentTopic, [replayId(message)]))
       const found = this.#byHash.get(hash)
       if (found !== undefined) {
         const afterSeq = Math.max(0, found.seq - NEIGHBOURS - 1)

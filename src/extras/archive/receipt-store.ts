@@ -2,12 +2,7 @@ import { toHex } from '../../base/lib/bytes.ts'
 import { groupBy } from '../../base/lib/group-by.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
 import type { ArchivedMessage, Coverage } from './archive.ts'
-import type {
-  ChannelArchive,
-  ChannelArchiveInit,
-  Receipt,
-  ReceiptQuery
-} from './channel-archive.ts'
+import type { ChannelArchive, Receipt, ReceiptQuery } from './channel-archive.ts'
 import { type Chunk, fromChunk } from './chunk.ts'
 import { changeMessages, MAX_READ_CHUNKS, STORES } from './chunk-store.ts'
 import { byTopic, changesMessage, namesOf, toReceipts, toRest, toSaved } from './receipts.ts'
@@ -31,14 +26,13 @@ interface Page {
 export async function addReceipts(
   transaction: IDBTransaction,
   messages: readonly ArchivedMessage[],
-  identify: ChannelArchiveInit['identify'],
   adjust = (receipt: Receipt): Receipt => receipt
 ): Promise<Receipt[]> {
   const lastSeqs = transaction.objectStore('lastSeqs')
   const numbering = [...byTopic(messages)].map(async ([topic, added]) => {
     const lastSeq = (await resultOf<number | undefined>(lastSeqs.get(topic))) ?? 0
     lastSeqs.put(lastSeq + added.length, topic)
-    return toReceipts(added, lastSeq, identify).map(adjust)
+    return toReceipts(added, lastSeq).map(adjust)
   })
   const receipts = (await Promise.all(numbering)).flat()
   await changePages(transaction.objectStore('receipts'), receipts, (old, added) => [
@@ -51,15 +45,14 @@ export async function addReceipts(
 /** Leaves out the copies of messages that the user has removed, and writes a receipt for each that is new. */
 export async function withoutRemoved(
   transaction: IDBTransaction,
-  messages: readonly ArchivedMessage[],
-  identify: ChannelArchiveInit['identify']
+  messages: readonly ArchivedMessage[]
 ): Promise<ArchivedMessage[]> {
   const hasMark = (key: string): Promise<unknown> =>
     resultOf(transaction.objectStore('marks').getKey(key))
   const removed = new Set<ArchivedMessage>()
   const unknown: ArchivedMessage[] = []
   const check = async (message: ArchivedMessage): Promise<void> => {
-    if ((await Promise.all(toRemovalKeys(message, identify(message)).map(hasMark))).some(Boolean)) {
+    if ((await Promise.all(toRemovalKeys(message).map(hasMark))).some(Boolean)) {
       removed.add(message)
       if (!(await isDropped(transaction.objectStore('receipts'), message.messageHash))) {
         unknown.push(message)
@@ -71,15 +64,12 @@ export async function withoutRemoved(
       async ([topic, some]) => (await hasMark(toRemovalKey(topic))) && Promise.all(some.map(check))
     )
   )
-  await addReceipts(transaction, unknown, identify, toRemoved)
+  await addReceipts(transaction, unknown, toRemoved)
   return messages.filter((message) => !removed.has(message))
 }
 
 /** Writes receipts for the messages that an earlier version stored, or a plain archive. Continues where a killed tab has stopped. */
-export async function addMissingReceipts(
-  database: IDBDatabase,
-  identify: ChannelArchiveInit['identify']
-): Promise<void> {
+export async function addMissingReceipts(database: IDBDatabase): Promise<void> {
   while (await resultOf(storeOf(database, 'chunks').index('lacksReceipts').getKey(1))) {
     await change(database, STORES, async (store) => {
       const chunks = await resultOf<Chunk[]>(
@@ -88,7 +78,7 @@ export async function addMissingReceipts(
       for (const chunk of chunks) {
         store.put({ ...chunk, lacksReceipts: undefined })
       }
-      await addReceipts(store.transaction, chunks.flatMap(fromChunk), identify, (receipt) => ({
+      await addReceipts(store.transaction, chunks.flatMap(fromChunk), (receipt) => ({
         ...receipt,
         arrivedAtMs: 0
       }))

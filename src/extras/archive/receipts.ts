@@ -1,9 +1,9 @@
 import { wallNow } from '../../base/lib/async/clock.ts'
 import { groupBy } from '../../base/lib/group-by.ts'
-import { aliasOf } from '../../base/message/identity.ts'
+import { aliasOf, replayId } from '../../base/message/identity.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import type { ArchivedMessage, PruneLimits } from './archive.ts'
-import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
+import type { ChannelArchive, Receipt } from './channel-archive.ts'
 import { cutCoverage, timeOf, toPruneLimits } from './input.ts'
 
 /** Groups messages or receipts by content topic, and keeps their order. */
@@ -14,15 +14,11 @@ export function byTopic<T extends { readonly contentTopic: string }>(
 }
 
 /** Creates the receipts of new messages of one topic. */
-export function toReceipts(
-  messages: readonly ArchivedMessage[],
-  lastSeq: number,
-  identify: ChannelArchiveInit['identify']
-): Receipt[] {
+export function toReceipts(messages: readonly ArchivedMessage[], lastSeq: number): Receipt[] {
   const arrivedAtMs = wallNow()
   return messages.toSorted(compareMessages).map((message, index) => ({
     seq: lastSeq + index + 1,
-    id: identify(message),
+    id: replayId(message),
     messageHash: message.messageHash,
     timestamp: timeOf(message),
     contentTopic: message.contentTopic,

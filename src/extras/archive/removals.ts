@@ -1,5 +1,5 @@
 import { wallNow } from '../../base/lib/async/clock.ts'
-import { identify } from '../../base/message/identity.ts'
+import { identify, replayId } from '../../base/message/identity.ts'
 import type { ArchivedMessage } from './archive.ts'
 import type { ChannelArchive, MarkUpdates, Receipt } from './channel-archive.ts'
 
@@ -21,8 +21,8 @@ export function toRemovalKey(contentTopic: string, id = ''): string {
 }
 
 /** The marks that can keep a message out. Its public id may differ from that of its receipt, and is all that an app knows. */
-export function toRemovalKeys(message: ArchivedMessage, receiptId: string): string[] {
-  const ids = new Set([receiptId, identify(message, new Uint8Array()).id])
+export function toRemovalKeys(message: ArchivedMessage): string[] {
+  const ids = new Set([replayId(message), identify(message, new Uint8Array()).id])
   return [...ids].map((id) => toRemovalKey(message.contentTopic, id))
 }
 

@@ -2,6 +2,7 @@ import { wallNow } from '../../base/lib/async/clock.ts'
 import { delay } from '../../base/lib/async/deadline.ts'
 import { isSame, toHex } from '../../base/lib/bytes.ts'
 import { subtractRanges } from '../../base/lib/ranges.ts'
+import { replayId } from '../../base/message/identity.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import type { ArchivedMessage, Coverage } from './archive.ts'
 import type { ChannelArchive, Receipt } from './channel-archive.ts'
@@ -150,7 +151,7 @@ export async function reportDecoding(
       const memo = memos.get(toHex(receipt.messageHash))
       return memo && !isSame(memo, receipt.memo) ? { memo } : undefined
     }
-    const ids = messages.flatMap((message) => (message.receipt ? [] : archive.identify(message)))
+    const ids = messages.flatMap((message) => (message.receipt ? [] : replayId(message)))
     const changed = [
       ...messages.flatMap(({ receipt }) => receipt ?? []),
       ...(ids.length > 0 ? await archive.findReceipts(topic, ids) : [])

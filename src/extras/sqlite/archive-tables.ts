@@ -1,12 +1,7 @@
 import { toHex } from '../../base/lib/bytes.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import type { ArchivedMessage, Coverage } from '../archive/archive.ts'
-import type {
-  ChannelArchive,
-  ChannelArchiveInit,
-  Receipt,
-  ReceiptQuery
-} from '../archive/channel-archive.ts'
+import type { ChannelArchive, Receipt, ReceiptQuery } from '../archive/channel-archive.ts'
 import { toKey, toTimeKey } from '../archive/chunk.ts'
 import type { PutInput, Selection } from '../archive/input.ts'
 import { byTopic, changesMessage, toReceipts, toRest, toSaved } from '../archive/receipts.ts'
@@ -24,11 +19,7 @@ export interface Changes {
 }
 
 /** Stores the input of {@link Archive.putMany}. Runs in a transaction. */
-export function addMessages(
-  file: SqliteFile,
-  input: Omit<PutInput, 'messages'>,
-  identify: ChannelArchiveInit['identify']
-): Changes {
+export function addMessages(file: SqliteFile, input: Omit<PutInput, 'messages'>): Changes {
   for (const [name, update] of input.coverage) {
     file.set('coverage', name, update(file.get('coverage', name)))
   }
@@ -41,7 +32,7 @@ export function addMessages(
     return message === undefined || message.isConfirmed ? [] : { ...message, isConfirmed: true }
   })
   const unknown = input.entries.filter(({ messageHash }) => !isStored(file, messageHash))
-  const added = withoutRemoved(file, unknown, identify).map((entry) =>
+  const added = withoutRemoved(file, unknown).map((entry) =>
     hashes.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
   )
   for (const message of confirmed) {
@@ -51,7 +42,7 @@ export function addMessages(
     const row = [message.messageHash, toKey(message), message.contentTopic, encode(message)]
     file.run('REPLACE INTO messages VALUES (?, ?, ?, ?)', ...row)
   }
-  const receipts = addReceipts(file, added, identify)
+  const receipts = addReceipts(file, added)
   return {
     added: added.sort(compareMessages),
     confirmed: confirmed.sort(compareMessages),
@@ -59,15 +50,11 @@ export function addMessages(
   }
 }
 
-function addReceipts(
-  file: SqliteFile,
-  added: readonly ArchivedMessage[],
-  identify: ChannelArchiveInit['identify']
-): Receipt[] {
+function addReceipts(file: SqliteFile, added: readonly ArchivedMessage[]): Receipt[] {
   const receipts = [...byTopic(added)].flatMap(([topic, messages]) => {
     const lastSeq = file.get<number>('last_seqs', topic) ?? 0
     file.set('last_seqs', topic, lastSeq + messages.length)
-    return toReceipts(messages, lastSeq, identify)
+    return toReceipts(messages, lastSeq)
   })
   for (const receipt of receipts) {
     const row = [receipt.contentTopic, receipt.seq, receipt.id, encode(receipt)]
@@ -93,19 +80,15 @@ function changeNames(
 }
 
 /** Leaves out the copies of messages that the user has removed, and writes a receipt for each that is new. */
-function withoutRemoved(
-  file: SqliteFile,
-  messages: readonly ArchivedMessage[],
-  identify: ChannelArchiveInit['identify']
-): ArchivedMessage[] {
+function withoutRemoved(file: SqliteFile, messages: readonly ArchivedMessage[]): ArchivedMessage[] {
   const hasMark = (key: string): boolean => file.get('marks', key) !== undefined
   const removed = new Set(
     [...byTopic(messages)]
       .flatMap(([topic, some]) => (hasMark(toRemovalKey(topic)) ? some : []))
-      .filter((message) => toRemovalKeys(message, identify(message)).some(hasMark))
+      .filter((message) => toRemovalKeys(message).some(hasMark))
   )
   const unknown = [...removed].filter(({ messageHash }) => !isDropped(file, messageHash))
-  updateReceipts(file, addReceipts(file, unknown, identify), toRemoved)
+  updateReceipts(file, addReceipts(file, unknown), toRemoved)
   return messages.filter((message) => !removed.has(message))
 }
 

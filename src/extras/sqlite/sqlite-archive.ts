@@ -3,7 +3,7 @@ import { Listeners } from '../../base/lib/listeners.ts'
 import { ClosedError } from '../../errors.ts'
 import type { ArchiveCallOptions, ArchivedMessage } from '../archive/archive.ts'
 import { ArchiveListeners } from '../archive/archive-listeners.ts'
-import type { ChannelArchive, ChannelArchiveInit, Receipt } from '../archive/channel-archive.ts'
+import type { ChannelArchive, Receipt } from '../archive/channel-archive.ts'
 import { GroupCommit } from '../archive/group-commit.ts'
 import {
   type Selection,
@@ -29,17 +29,14 @@ import type { SqliteFile } from './sqlite-file.ts'
 const RESERVE_BYTES = 32_768
 
 /** Implements the archive of channels over a file. Closing it closes the file. */
-export function createSqliteArchive(
-  file: SqliteFile,
-  { identify }: ChannelArchiveInit
-): ChannelArchive {
+export function createSqliteArchive(file: SqliteFile): ChannelArchive {
   const listeners = new ArchiveListeners()
   const arrivals = new Listeners<[string, Receipt[]]>()
   let closing: Promise<void> | undefined
 
   const puts = new GroupCommit(async (input) => {
     await setImmediate() // SQLite never waits, so a loop of writes would keep sockets and timers from running.
-    const { added, confirmed, receipts } = file.change(() => addMessages(file, input, identify))
+    const { added, confirmed, receipts } = file.change(() => addMessages(file, input))
     for (const topic of byTopic(receipts)) {
       arrivals.emit(topic)
     }
@@ -68,7 +65,6 @@ export function createSqliteArchive(
   }
 
   const archive: ChannelArchive = {
-    identify,
     reserveBytes: RESERVE_BYTES,
     async putMany(messages, options = {}) {
       use(options)

@@ -75,11 +75,11 @@ export function sqliteStorage(file: string | URL): SqliteStorage {
     async open(init) {
       const opened = await openFile(path, (error) => init.onLost?.(error, 'deleted'))
       return {
-        archive: createSqliteArchive(opened, init),
+        archive: createSqliteArchive(opened),
         outbox: createSqliteOutbox(opened, name)
       }
     },
-    visit: (init, task) => visitFile(path, init, task),
+    visit: (task) => visitFile(path, task),
     backup: async (target) => await backUp(path, toPath('target', target))
   }
 }

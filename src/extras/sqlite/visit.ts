@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs'
 import { hasErrorCode } from '../../errors.ts'
-import type { ChannelArchiveInit } from '../archive/channel-archive.ts'
 import { isCoverageOf } from '../archive/retention.ts'
 import type { StorageContents } from '../channel/session/stores.ts'
 import type { OutboxEntry } from '../outbox/entry.ts'
@@ -13,12 +12,11 @@ import { createSqliteOutbox } from './sqlite-outbox.ts'
 /** See {@link ChannelStorage.visit}. If the last channel closes the file meanwhile, the task runs again. */
 export function visitFile<T>(
   path: string,
-  init: ChannelArchiveInit,
   task: (contents: StorageContents) => Promise<T>
 ): Promise<T | undefined> {
   const run = (file: SqliteFile): Promise<T> =>
     task({
-      archive: createSqliteArchive(file, init),
+      archive: createSqliteArchive(file),
       outbox: createSqliteOutbox(file, path),
       forgetEntries: async (topic) => file.change(() => forgetEntries(file, topic)),
       forgetMessages: async (topic, marks) => file.change(() => forgetMessages(file, topic, marks))

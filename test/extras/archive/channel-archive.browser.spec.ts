@@ -12,7 +12,7 @@ describe('openChannelArchive', () => {
 
   after(() => databases.clear())
 
-  channelArchiveContract('IndexedDB', (init) => databases.channelArchive(undefined, init))
+  channelArchiveContract('IndexedDB', () => databases.channelArchive())
 
   for (const version of [1, 2, 3]) {
     it(`opens version ${version} whole, once the tab that blocks it has let go`, async () => {

@@ -1,10 +1,8 @@
 import { expect } from 'chai'
 import type { Coverage } from 'waku-light/archive'
+import { replayId } from '../../../src/base/message/identity.ts'
 import { type Arrival, firstSeen, readArrivals } from '../../../src/extras/archive/arrivals.ts'
-import type {
-  ChannelArchive,
-  ChannelArchiveInit
-} from '../../../src/extras/archive/channel-archive.ts'
+import type { ChannelArchive } from '../../../src/extras/archive/channel-archive.ts'
 import { readRemovals, removeForGood } from '../../../src/extras/archive/removals.ts'
 import {
   applyRetention,
@@ -13,7 +11,7 @@ import {
 } from '../../../src/extras/archive/retention.ts'
 import { collect, failure } from '../../helpers/collect.ts'
 import { archiveContract } from './contract.ts'
-import { history, identify, mixedHistory, stored, TOPICS, textsOf } from './messages.ts'
+import { copyOf, history, mixedHistory, stored, TOPICS, textsOf } from './messages.ts'
 import { archiveProperties } from './properties.ts'
 
 const [A, B] = TOPICS
@@ -22,18 +20,15 @@ const COMPLETE: Coverage = { since: 0n, compared: [ALWAYS], settled: [ALWAYS] }
 const nameOf = (...topics: string[]): string => JSON.stringify([null, ...topics])
 
 /** Tests that every archive of channels must pass. */
-export function channelArchiveContract(
-  name: string,
-  create: (init: ChannelArchiveInit) => Promise<ChannelArchive>
-): void {
-  archiveContract(name, () => create({ identify }))
-  archiveProperties(name, () => create({ identify }), 20)
+export function channelArchiveContract(name: string, create: () => Promise<ChannelArchive>): void {
+  archiveContract(name, create)
+  archiveProperties(name, create, 20)
 
   describe(`${name} as the archive of channels`, () => {
     let archive: ChannelArchive
 
     beforeEach(async () => {
-      archive = await create({ identify })
+      archive = await create()
     })
 
     afterEach(async () => {
@@ -57,7 +52,7 @@ export function channelArchiveContract(
       const { contentTopic } = kept!
       await archive.putMany(all.slice(0, 30))
       for (const message of removed) {
-        await removeForGood(archive, contentTopic, [identify(message)])
+        await removeForGood(archive, contentTopic, [replayId(message)])
       }
       for (let round = 0; round < 2; round++) {
         expect(await archive.putMany(all, { confirmed: all })).to.deep.equal([])
@@ -67,7 +62,7 @@ export function channelArchiveContract(
       expect(await archive.lastSeq(contentTopic)).to.equal(70)
       const { count, recent } = await readRemovals(archive, contentTopic, 0)
       expect(count).to.equal(69)
-      expect(recent).to.include.members(removed.map(identify))
+      expect(recent).to.include.members(removed.map(replayId))
     })
 
     it('deletes a memo with its payload, and takes none afterwards', async () => {
@@ -79,7 +74,7 @@ export function channelArchiveContract(
       expect(await memos()).to.eql(tried.map(() => memo))
       await keep(4)
       await archive.prune({ maxCount: 3 })
-      await removeForGood(archive, A, ['m2'])
+      await removeForGood(archive, A, [tried[2]!.receipt.id])
       const erased = { id: 'm3', replayId: 'm3', isOwn: false, writtenAt: 0n }
       await archive.updateReceipts([tried[3]!.receipt], (receipt) => ({ ...receipt, erased }))
       for (let round = 0; round < 2; round++) {
@@ -137,7 +132,7 @@ export function channelArchiveContract(
           await archive.updateReceipts(...args)
         }
       }
-      await removeForGood(racing, message!.contentTopic, [identify(message!)])
+      await removeForGood(racing, message!.contentTopic, [replayId(message!)])
       expect(await archive.count()).to.equal(0)
     })
 
@@ -172,17 +167,17 @@ export function channelArchiveContract(
     })
 
     it('recognises a copy within its topic, also after the original was removed', async () => {
-      await archive.putMany([stored(5n, 'pay'), stored(6n, 'other')])
+      await archive.putMany([copyOf(5n, 'pay'), stored(6n, 'other')])
       await keep(1)
-      const redated = { ...stored(2n, 'pay'), originalHash: new Uint8Array(32) }
-      await archive.putMany([stored(9n, 'pay'), redated, stored(1n, 'pay', { contentTopic: B })])
+      const redated = { ...copyOf(2n, 'pay'), originalHash: new Uint8Array(32) }
+      await archive.putMany([copyOf(9n, 'pay'), redated, copyOf(1n, 'pay', { contentTopic: B })])
       expect((await arrivalsOf(A)).map(({ isCopy }) => isCopy)).to.deep.equal([
         undefined,
         true,
         true
       ])
       expect((await arrivalsOf(B))[0]).not.to.have.property('isCopy')
-      expect(await firstSeen(archive, A, ['pay', 'new'])).to.deep.equal([
+      expect(await firstSeen(archive, A, [replayId(redated), 'new'])).to.deep.equal([
         { timestamp: 5n },
         undefined
       ])
@@ -190,7 +185,7 @@ export function channelArchiveContract(
     })
 
     it('does not let a damaged copy hide the original', async () => {
-      await archive.putMany([stored(1n, 'pay'), stored(2n, 'pay')])
+      await archive.putMany([copyOf(1n, 'pay'), copyOf(2n, 'pay')])
       await reportDecoding(archive, (await readArrivals(archive, A, 0)).map(toUndecodable))
       expect((await arrivalsOf(A, 1))[0]).not.to.have.property('isCopy')
     })

@@ -8,7 +8,6 @@ import type {
   ChannelArchiveInit
 } from '../../../src/extras/archive/channel-archive.ts'
 import { openChannelArchive } from '../../../src/extras/archive/indexed-db-channel-archive.ts'
-import { identify } from './messages.ts'
 
 /** Creates databases with unique names for a test, and deletes them all in {@link Databases.clear}. */
 export class Databases {
@@ -31,11 +30,8 @@ export class Databases {
   }
 
   /** The same for the archive of channels. */
-  async channelArchive(
-    name = this.name(),
-    init?: Partial<ChannelArchiveInit>
-  ): Promise<ChannelArchive> {
-    const archive = await openChannelArchive(name, { identify, ...init })
+  async channelArchive(name = this.name(), init: ChannelArchiveInit = {}): Promise<ChannelArchive> {
+    const archive = await openChannelArchive(name, init)
     this.#archives.push(archive)
     return archive
   }

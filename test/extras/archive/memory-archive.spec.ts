@@ -11,9 +11,7 @@ const create = async (): Promise<ReturnType<typeof createMemoryArchive>> => crea
 
 archiveContract('createMemoryArchive', create)
 archiveProperties('createMemoryArchive', create, 100)
-channelArchiveContract('createMemoryChannelArchive', async (init) =>
-  createMemoryChannelArchive(init)
-)
+channelArchiveContract('createMemoryChannelArchive', async () => createMemoryChannelArchive())
 
 describe('a walk of the memory archive', () => {
   it('keeps its signal if the caller reuses the options', async () => {

@@ -40,7 +40,11 @@ export function mixedHistory(count: number): StoredMessage[] {
   )
 }
 
-/** Messages that start with the same text are copies of each other. */
-export function identify({ payload }: StoredMessage): string {
-  return new TextDecoder().decode(payload.subarray(0, 16))
+/** Creates a message that is a copy of all others with this text, because an encrypted payload is its own identity. */
+export function copyOf(
+  timestamp: bigint,
+  text: string,
+  fields: Partial<StoredMessage> = {}
+): StoredMessage {
+  return stored(timestamp, text, { ...fields, version: 1 })
 }

@@ -2,13 +2,13 @@ import { expect } from 'chai'
 import { createMemoryChannelArchive } from '../../../src/extras/archive/memory-channel-archive.ts'
 import { runRetention } from '../../../src/extras/archive/retention.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
-import { history, identify } from './messages.ts'
+import { history } from './messages.ts'
 
 describe('runRetention', () => {
   const clock = useFakeClock()
 
   it('runs when the limit is passed, again after a failure, and within an hour of a small excess', async () => {
-    const archive = createMemoryChannelArchive({ identify })
+    const archive = createMemoryChannelArchive()
     const ended = new AbortController()
     let runs = 0
     const needs = async (): Promise<[]> => (++runs === 1 ? expect.fail() : [])

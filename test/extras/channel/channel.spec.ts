@@ -10,7 +10,6 @@ import {
 import { StorageError, StorageFullError } from 'waku-light/errors'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { memoryStorage } from 'waku-light/outbox'
-import { replayId } from '../../../src/base/message/identity.ts'
 import { createMemoryChannelArchive } from '../../../src/extras/archive/memory-channel-archive.ts'
 import type { Sessions } from '../../../src/extras/channel/session/session.ts'
 import { serviceNodes } from '../../browser/service-nodes.ts'
@@ -206,7 +205,7 @@ describe('openChannel', () => {
       platform: {
         locks: undefined,
         openStorage: async () => ({
-          archive: createMemoryChannelArchive({ identify: replayId }),
+          archive: createMemoryChannelArchive(),
           outbox
         })
       }
@@ -261,7 +260,7 @@ describe('openChannel', () => {
 
   it('shows an error of the storage until it works again', async () => {
     const topic = newTopic()
-    const archive = createMemoryChannelArchive({ identify: replayId })
+    const archive = createMemoryChannelArchive()
     let isBroken = true
     const getCoverage: typeof archive.getCoverage = async (...args) => {
       if (isBroken) {
@@ -297,7 +296,7 @@ describe('openChannel', () => {
     const channel = await open(newTopic(), {
       platform: {
         openStorage: async () => ({
-          archive: createMemoryChannelArchive({ identify: replayId }),
+          archive: createMemoryChannelArchive(),
           outbox
         })
       }

@@ -1,6 +1,5 @@
 import { expect } from 'chai'
 import { StoreClient } from 'waku-light/store'
-import { replayId } from '../../../src/base/message/identity.ts'
 import type { Receipt } from '../../../src/extras/archive/channel-archive.ts'
 import { createMemoryChannelArchive } from '../../../src/extras/archive/memory-channel-archive.ts'
 import { planRetention } from '../../../src/extras/archive/retention-plan.ts'
@@ -21,7 +20,7 @@ describe('the room for a backlog', () => {
 
   /** @param positions - how many of 60,000 arrivals each consumer has handled, and how long ago it last moved */
   async function roomOf(...positions: (readonly [number, number])[]): Promise<number | undefined> {
-    const archive = createMemoryChannelArchive({ identify: replayId })
+    const archive = createMemoryChannelArchive()
     for (const [index, [afterArrival, ageMs]] of positions.entries()) {
       const position = { contentTopic: TOPIC, afterArrival, movedAtMs: Date.now() - ageMs }
       await archive.setMark(NEEDS + index, position)
@@ -39,7 +38,7 @@ describe('the room for a backlog', () => {
   })
 
   it('is half of the bytes that retention spares, so that a slow consumer loses nothing', async () => {
-    const archive = createMemoryChannelArchive({ identify: replayId })
+    const archive = createMemoryChannelArchive()
     await archive.setMark(NEEDS, { contentTopic: TOPIC, afterArrival: 0 })
     const open = new OpenTopics('scope', undefined, () => {})
     open.add({ contentTopic: TOPIC }, new AbortController().signal)
@@ -54,7 +53,7 @@ describe('the room for a backlog', () => {
   })
 
   it('is shared by all topics, as are the bytes that retention spares', async () => {
-    const archive = createMemoryChannelArchive({ identify: replayId })
+    const archive = createMemoryChannelArchive()
     const open = new OpenTopics('scope', undefined, () => {})
     for (const contentTopic of numbered('topic', 5)) {
       await archive.setMark(toNeedKey({ contentTopic }, 'bot'), { contentTopic, afterArrival: 0 })

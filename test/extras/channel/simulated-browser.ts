@@ -1,7 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { ClosedError, StorageFullError } from 'waku-light/errors'
 import { memoryStorage, type OutboxStorage } from 'waku-light/outbox'
-import { replayId } from '../../../src/base/message/identity.ts'
 import type { ArrivalEvent, ChannelArchive } from '../../../src/extras/archive/channel-archive.ts'
 import { createMemoryChannelArchive } from '../../../src/extras/archive/memory-channel-archive.ts'
 import { createDeletedError, type Sessions } from '../../../src/extras/channel/session/session.ts'
@@ -31,7 +30,7 @@ export class Browser {
   storeAccess: 'open' | 'silent' | 'forbidden' = 'open'
   /** How long the archive takes for each call. */
   archiveMs = 0
-  archive = createMemoryChannelArchive({ identify: replayId })
+  archive = createMemoryChannelArchive()
   outbox = memoryStorage()
   readonly locks = new LockManager()
   readonly channels = new Set<FakeBroadcastChannel>()
@@ -53,7 +52,7 @@ export class Browser {
 
   /** Deletes the databases. Tabs that have them open can no longer use them. */
   wipe(): void {
-    this.archive = createMemoryChannelArchive({ identify: replayId })
+    this.archive = createMemoryChannelArchive()
     this.outbox = memoryStorage()
   }
 }
@@ -205,7 +204,6 @@ export class Tab {
       getCoverage: (...args) => wait(() => archive.getCoverage(...args)),
       getMark: (...args) => wait(() => archive.getMark(...args)),
       setMark: (...args) => wait(() => this.#refusal() ?? archive.setMark(...args)),
-      identify: archive.identify,
       reserveBytes: archive.reserveBytes,
       receipts: (...args) => wait(() => archive.receipts(...args)),
       findReceipts: (...args) => wait(() => archive.findReceipts(...args)),

@@ -14,7 +14,6 @@ import {
 import { createLightNode } from 'waku-light/node'
 import { sqliteStorage } from 'waku-light/sqlite'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
-import { replayId } from '../../../src/base/message/identity.ts'
 import { applyRetention } from '../../../src/extras/archive/retention.ts'
 import { openWithSettings } from '../../../src/extras/channel/calls/channel.ts'
 import { toSettings } from '../../../src/extras/channel/options.ts'
@@ -158,7 +157,7 @@ describe('deleting from an SQLite file', () => {
     await write(await open(TOPIC, { storage: undefined }), 'expired')
     await (await open()).synced()
     const file = findOpenFile(toFileId(path))!
-    const archive = createSqliteArchive(file, { identify: replayId })
+    const archive = createSqliteArchive(file)
     const limits = { maxMessages: 100, maxAgeMs: 60_000, now: () => Date.now() + 120_000 }
     expect(isOnDisk('expired')).to.equal(true)
     await applyRetention(archive, { ...limits, needs: async () => [], onOverflow() {} })

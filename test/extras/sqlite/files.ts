@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ChannelArchive } from '../../../src/extras/archive/channel-archive.ts'
 import { sqliteStorage } from '../../../src/extras/sqlite/index.ts'
-import { identify } from '../archive/messages.ts'
 
 interface Files {
   /** Returns a path in the folder of the test, which has a subfolder `data`. */
@@ -36,7 +35,7 @@ export function useFiles(): Files {
     end,
     at: (name) => join(folder, name),
     async open(path) {
-      const { archive } = await sqliteStorage(path).open({ identify })
+      const { archive } = await sqliteStorage(path).open({})
       endings.push(() => archive.close())
       return archive
     },

@@ -13,7 +13,7 @@ import { createSqliteArchive } from '../../../src/extras/sqlite/sqlite-archive.t
 import { failureOf } from '../../helpers/collect.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { channelArchiveContract } from '../archive/channel-contract.ts'
-import { history, identify } from '../archive/messages.ts'
+import { history } from '../archive/messages.ts'
 import { describeStorage } from '../outbox/storages.ts'
 
 type Opening = ReturnType<ReturnType<typeof sqliteStorage>['open']>
@@ -21,7 +21,7 @@ type Opening = ReturnType<ReturnType<typeof sqliteStorage>['open']>
 describe('sqliteStorage', () => {
   let folder: string
   const newPath = (): string => join(folder, `${crypto.randomUUID()}.db`)
-  const open = (path = newPath()): Opening => sqliteStorage(path).open({ identify })
+  const open = (path = newPath()): Opening => sqliteStorage(path).open({})
 
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'waku-light-sqlite-'))
@@ -72,7 +72,7 @@ describe('sqliteStorage', () => {
 
   it('reports a full disk, and goes on when there is room', async () => {
     const file = await openFile(newPath())
-    const archive = createSqliteArchive(file, { identify })
+    const archive = createSqliteArchive(file)
     await archive.putMany(history(5))
     file.run('PRAGMA max_page_count = 1')
     await failureOf('ERR_STORAGE_FULL', () => archive.putMany(history(200)))

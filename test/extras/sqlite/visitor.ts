@@ -13,7 +13,7 @@ async function write(): Promise<{ close(): unknown }> {
     database.prepare('REPLACE INTO marks VALUES (?, ?)').run('"visitor"', encode(true))
     return database
   }
-  const { archive } = await sqliteStorage(path).open({ identify: () => '' })
+  const { archive } = await sqliteStorage(path).open({})
   await archive.setMark('visitor', true)
   return archive
 }

@@ -11,7 +11,7 @@ const folder = `out/${NAME}`
 const storage = sqliteStorage(`${folder}/bot.db`)
 
 if (start === 0) {
-  console.log(await storage.open({ identify: () => '' }).catch(({ reason }) => reason))
+  console.log(await storage.open({}).catch(({ reason }) => reason))
   process.exit()
 }
 

@@ -1,5 +1,4 @@
 import { assertPlatform } from '../../../base/lib/platform.ts'
-import { replayId } from '../../../base/message/identity.ts'
 import { forgetMessages } from '../../archive/forget-chunks.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
 import { isLost } from '../../lib/is-lost.ts'
@@ -18,11 +17,10 @@ export async function visitStorage<T>(
   storage: string | ChannelStorage,
   task: (contents: StorageContents) => Promise<T>
 ): Promise<T | undefined> {
-  const init = { identify: replayId }
   if (typeof storage !== 'string') {
-    return await storage.visit?.(init, task)
+    return await storage.visit?.(task)
   }
-  const archive = await openChannelArchive(storage, init, true).catch((error: unknown) => {
+  const archive = await openChannelArchive(storage, {}, true).catch((error: unknown) => {
     if (!isLost(error)) {
       throw error
     }

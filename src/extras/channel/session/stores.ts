@@ -3,7 +3,6 @@ import { delay } from '../../../base/lib/async/deadline.ts'
 import { isSame, randomBytes } from '../../../base/lib/bytes.ts'
 import { isBytes } from '../../../base/lib/checks.ts'
 import { Listeners } from '../../../base/lib/listeners.ts'
-import { replayId } from '../../../base/message/identity.ts'
 import type { StoredMessage } from '../../../base/message/message.ts'
 import { hasErrorCode, StorageError } from '../../../errors.ts'
 import { HAS_ALIASES } from '../../archive/aliases.ts'
@@ -42,10 +41,7 @@ export interface ChannelStorage {
    *
    * @internal
    */
-  visit?<T>(
-    init: ChannelArchiveInit,
-    task: (contents: StorageContents) => Promise<T>
-  ): Promise<T | undefined>
+  visit?<T>(task: (contents: StorageContents) => Promise<T>): Promise<T | undefined>
 }
 
 /** What `listTopics`, `forgetTopic` and `deleteConsumer` work on. */
@@ -73,7 +69,7 @@ export async function openStorage(
   }
   return (
     (await storage?.open(init)) ?? {
-      archive: createMemoryChannelArchive(init),
+      archive: createMemoryChannelArchive(),
       outbox: memoryStorage()
     }
   )
@@ -213,7 +209,6 @@ export async function openStores(init: StoresInit, ending: AbortController): Pro
   const opened = await init.openStorage(
     init.storage,
     {
-      identify: replayId,
       onLost: (error, loss) => (loss === 'cleared' ? clearings.emit(error) : ending.abort(error))
     },
     init.mustExist,
