@@ -1,4 +1,5 @@
 // Opens what each release has stored. write-data.js says what that is.
+
 import { chmodSync, cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -22,6 +23,7 @@ import {
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { metric } from '../../service-node/test/helpers/metric.ts'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
+import { prune as pruneArchive } from '../extras/archive/prune.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
@@ -378,7 +380,7 @@ describe('data that was stored', () => {
             /** Removes all messages, as retention does. At last, it also forgets their receipts. */
             async function prune(forgets = false): Promise<void> {
               const { archive, outbox } = await inFile().storage.open({})
-              await archive.prune({ maxCount: 0 })
+              await pruneArchive(archive, { maxCount: 0 })
               await archive.updateReceipts(forgets ? await archive.receipts() : [], () => undefined)
               await Promise.all([archive.close(), outbox.close?.()])
             }

@@ -115,8 +115,8 @@ export type ArrivalEvent = [
   messages?: readonly ArchivedMessage[] | undefined
 ]
 
-/** The archive of channels, which also keeps a {@link Receipt} of each message. */
-export interface ChannelArchive extends Archive {
+/** The archive of channels, which also keeps a {@link Receipt} of each message. Retention removes its messages. */
+export interface ChannelArchive extends Omit<Archive, 'prune'> {
   /**
    * Returns receipts (the records of each message's arrival) in order of arrival. If you omit the
    * query, returns the receipts for all topics.

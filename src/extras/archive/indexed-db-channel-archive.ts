@@ -12,7 +12,6 @@ import {
   updateReceipts,
   withoutRemoved
 } from './receipt-store.ts'
-import { pruneByReceipts } from './receipts.ts'
 
 /** Enough to write the rest of the largest chunk again. */
 const RESERVE_BYTES = 262_144
@@ -36,7 +35,7 @@ export async function openChannelArchive(
     keeper: { admit: withoutRemoved, add: addReceipts }
   })
   const run = runner()
-  const result: ChannelArchive = {
+  return {
     ...archive,
     reserveBytes: RESERVE_BYTES,
     async has(given, { signal } = {}) {
@@ -52,7 +51,6 @@ export async function openChannelArchive(
         )
       })
     },
-    prune: (limits, options) => pruneByReceipts(result, limits, options?.signal),
     receipts: (query) => run((database) => readReceipts(database, query)),
     findReceipts: (...args) => run((database) => findReceipts(database, ...args)),
     lastSeq: async (topic) =>
@@ -63,5 +61,4 @@ export async function openChannelArchive(
     getMarks: (prefix) => run((database) => readEntries(storeOf(database, 'marks'), prefix)),
     onArrival: (listener) => arrivals.add((event) => listener(...event))
   }
-  return result
 }

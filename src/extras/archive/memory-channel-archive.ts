@@ -4,15 +4,7 @@ import type { ArchivedMessage } from './archive.ts'
 import type { ArrivalEvent, ChannelArchive, Receipt } from './channel-archive.ts'
 import { toHashes } from './input.ts'
 import { createMemoryStore } from './memory-archive.ts'
-import {
-  byTopic,
-  changesMessage,
-  namesOf,
-  pruneByReceipts,
-  toReceipts,
-  toRest,
-  toSaved
-} from './receipts.ts'
+import { byTopic, changesMessage, namesOf, toReceipts, toRest, toSaved } from './receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
 interface TopicReceipts {
@@ -85,14 +77,13 @@ export function createMemoryChannelArchive(): ChannelArchive {
     }
   }
 
-  const result: ChannelArchive = {
+  return {
     ...archive,
     async has(given, options) {
       const hashes = toHashes(given)
       const found = await archive.has(hashes, options)
       return hashes.map((hash, index) => found[index] || dropped.has(toHex(hash)))
     },
-    prune: (limits, options) => pruneByReceipts(result, limits, options?.signal),
     async receipts(query) {
       if (query === undefined) {
         return [...topics.values()].flatMap(({ bySeq }) => [...bySeq.values()])
@@ -136,5 +127,4 @@ export function createMemoryChannelArchive(): ChannelArchive {
       structuredClone(new Map([...marks].filter(([key]) => key.startsWith(prefix)))),
     onArrival: (listener) => arrivals.add((event) => listener(...event))
   }
-  return result
 }

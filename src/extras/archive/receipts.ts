@@ -2,9 +2,9 @@ import { wallNow } from '../../base/lib/async/clock.ts'
 import { groupBy } from '../../base/lib/group-by.ts'
 import { aliasOf, replayId } from '../../base/message/identity.ts'
 import { compareMessages } from '../../base/message/order.ts'
-import type { ArchivedMessage, PruneLimits } from './archive.ts'
-import type { ChannelArchive, Receipt } from './channel-archive.ts'
-import { cutCoverage, timeOf, toPruneLimits } from './input.ts'
+import type { ArchivedMessage } from './archive.ts'
+import type { Receipt } from './channel-archive.ts'
+import { timeOf } from './input.ts'
 
 /** Groups messages or receipts by content topic, and keeps their order. */
 export function byTopic<T extends { readonly contentTopic: string }>(
@@ -71,27 +71,4 @@ export function toSaved(receipt: Receipt | undefined): Receipt | undefined {
   return receipt?.memo === undefined || hasPayload(receipt)
     ? receipt
     : { ...receipt, memo: undefined }
-}
-
-/** Implements {@link Archive.prune} for an archive with receipts. */
-export async function pruneByReceipts(
-  archive: Pick<ChannelArchive, 'receipts' | 'updateReceipts'>,
-  limits: PruneLimits,
-  signal: AbortSignal | undefined
-): Promise<number> {
-  const { before, maxCount } = toPruneLimits(limits)
-  const kept = (await archive.receipts()).filter(isKept).sort(compareMessages)
-  signal?.throwIfAborted()
-  const old = kept.filter(({ timestamp }, at) => timestamp < before || at < kept.length - maxCount)
-  const start = old.reduce((end, { timestamp }) => (timestamp < end ? end : timestamp + 1n), before)
-  let removed = 0
-  await archive.updateReceipts(
-    old,
-    (receipt) => {
-      removed += Number(isKept(receipt))
-      return { prunedAtMs: wallNow(), ...receipt }
-    },
-    (coverage) => cutCoverage(coverage, start)
-  )
-  return removed
 }

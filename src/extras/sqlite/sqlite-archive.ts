@@ -12,7 +12,7 @@ import {
   toPutInput,
   toSelection
 } from '../archive/input.ts'
-import { byTopic, pruneByReceipts } from '../archive/receipts.ts'
+import { byTopic } from '../archive/receipts.ts'
 import {
   addMessages,
   countMessages,
@@ -81,7 +81,6 @@ export function createSqliteArchive(file: SqliteFile): ChannelArchive {
     walk: (criteria, options) => walk(toSelection(criteria), options),
     walkKeys: (criteria, options) => toArchiveKeys(walk(toSelection(criteria), options)),
     count: async (options) => countMessages(use(options)),
-    prune: (limits, options) => pruneByReceipts(archive, limits, options?.signal),
     getCoverage: async (name, options) => use(options).get('coverage', name),
     getMark: async (key, options) => use(options).get('marks', key),
     async getMarks(prefix) {

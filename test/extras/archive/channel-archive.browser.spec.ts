@@ -6,6 +6,7 @@ import { channelArchiveContract } from './channel-contract.ts'
 import { Databases, settled } from './databases.ts'
 import { history, mixedHistory, stored, TOPICS, textsOf } from './messages.ts'
 import { writeOldVersion } from './old-versions.ts'
+import { prune } from './prune.ts'
 
 describe('openChannelArchive', () => {
   const databases = new Databases()
@@ -105,7 +106,7 @@ describe('openChannelArchive', () => {
     const hashes = messages.map(({ messageHash }) => messageHash)
     await archive.putMany(messages, { confirmed: messages })
     await archive.has(hashes)
-    await archive.prune({ maxCount: 0 })
+    await prune(archive, { maxCount: 0 })
     await archive.putMany(messages)
     await archive.putMany([], { confirmed: messages })
     expect((await archive.get(hashes)).filter((one) => one?.isConfirmed)).to.have.length(10)

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import type { Coverage } from 'waku-light/archive'
+import type { Archive, Coverage } from 'waku-light/archive'
 import { replayId } from '../../../src/base/message/identity.ts'
 import { type Arrival, firstSeen, readArrivals } from '../../../src/extras/archive/arrivals.ts'
 import type { ChannelArchive } from '../../../src/extras/archive/channel-archive.ts'
@@ -13,6 +13,7 @@ import { collect, failure } from '../../helpers/collect.ts'
 import { archiveContract } from './contract.ts'
 import { copyOf, history, mixedHistory, stored, TOPICS, textsOf } from './messages.ts'
 import { archiveProperties } from './properties.ts'
+import { prune } from './prune.ts'
 
 const [A, B] = TOPICS
 const ALWAYS = { from: 0n, to: 2n ** 62n }
@@ -21,8 +22,19 @@ const nameOf = (...topics: string[]): string => JSON.stringify([null, ...topics]
 
 /** Tests that every archive of channels must pass. */
 export function channelArchiveContract(name: string, create: () => Promise<ChannelArchive>): void {
-  archiveContract(name, create)
-  archiveProperties(name, create, 20)
+  async function createWithPrune(): Promise<Archive> {
+    const archive = await create()
+    return {
+      ...archive,
+      async prune(limits, options) {
+        await archive.count(options) // Rejects if the archive is closed, or the call aborted.
+        return await prune(archive, limits)
+      }
+    }
+  }
+
+  archiveContract(name, createWithPrune)
+  archiveProperties(name, createWithPrune, 20)
 
   describe(`${name} as the archive of channels`, () => {
     let archive: ChannelArchive
@@ -73,7 +85,7 @@ export function channelArchiveContract(name: string, create: () => Promise<Chann
       await reportDecoding(archive, tried)
       expect(await memos()).to.eql(tried.map(() => memo))
       await keep(4)
-      await archive.prune({ maxCount: 3 })
+      await prune(archive, { maxCount: 3 })
       await removeForGood(archive, A, [tried[2]!.receipt.id])
       const erased = { id: 'm3', replayId: 'm3', isOwn: false, writtenAt: 0n }
       await archive.updateReceipts([tried[3]!.receipt], (receipt) => ({ ...receipt, erased }))

@@ -11,7 +11,7 @@ import type * as helpers from './page.ts'
 /** Loaded into the pages by this test. */
 declare const page: typeof archives & typeof helpers
 declare global {
-  var archive: archives.Archive
+  var archive: Omit<archives.Archive, 'prune'>
   var reported: number
   var lost: string | undefined
 }

@@ -12,7 +12,7 @@ import { openChannelArchive } from '../../../src/extras/archive/indexed-db-chann
 /** Creates databases with unique names for a test, and deletes them all in {@link Databases.clear}. */
 export class Databases {
   readonly #names = new Set<string>()
-  readonly #archives: Archive[] = []
+  readonly #archives: Pick<Archive, 'close'>[] = []
   readonly #connections: IDBDatabase[] = []
 
   /** Returns a new database name. */

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import type { Channel, ConsumeOptions } from 'waku-light/channel'
+import { prune } from '../archive/prune.ts'
 import { DAY, HOUR, inBothRoles, MINUTE, numbered, SECOND } from './simulated-world.ts'
 
 /** Returns a list that gets the text of each message, and how the call has ended. */
@@ -62,7 +63,7 @@ inBothRoles('a consumer', (it) => {
     await world.publish('removed')
     await world.failure(inbox.consume('bot', () => Promise.reject(new Error('later'))))
     await world.publish('kept')
-    await world.browser.archive.prune({ maxCount: 1 })
+    await prune(world.browser.archive, { maxCount: 1 })
     const calls = [collect(inbox), collect(inbox)]
     await world.pass(SECOND)
     expect(calls).to.deep.equal([['LimitExceededError'], ['kept']])

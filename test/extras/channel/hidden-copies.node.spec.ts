@@ -6,6 +6,7 @@ import { HiddenCopies } from '../../../src/extras/channel/view/hidden-copies.ts'
 import { MessageList } from '../../../src/extras/channel/view/message-list.ts'
 import { NETWORK } from '../../helpers/fake-peers.ts'
 import { stored } from '../archive/messages.ts'
+import { prune } from '../archive/prune.ts'
 import { inBothRoles, MINUTE, TOPIC } from './simulated-world.ts'
 
 inBothRoles('a message whose first attempt was pruned, and is at no node', (test) => {
@@ -18,7 +19,7 @@ inBothRoles('a message whose first attempt was pruned, and is at no node', (test
     )
     const last = copies[2]!
     await world.browser.archive.putMany(copies, { confirmed: [last] })
-    await world.browser.archive.prune({ maxCount: 2 })
+    await prune(world.browser.archive, { maxCount: 2 })
     world.network.nodes.forEach(({ archive }) => archive.add(last, pubsubTopic))
     const channel = await open()
     await world.pass(MINUTE)

@@ -200,7 +200,6 @@ export class Tab {
       walk: (...args) => walk(archive.walk(...args)),
       walkKeys: (...args) => walk(archive.walkKeys(...args)),
       count: (...args) => wait(() => archive.count(...args)),
-      prune: (...args) => wait(() => archive.prune(...args)),
       getCoverage: (...args) => wait(() => archive.getCoverage(...args)),
       getMark: (...args) => wait(() => archive.getMark(...args)),
       setMark: (...args) => wait(() => this.#refusal() ?? archive.setMark(...args)),

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
 import { StorageError } from 'waku-light/errors'
+import { prune } from '../archive/prune.ts'
 import { about, deletion, slow } from './related-texts.ts'
 import { keep } from './related-world.ts'
 import {
@@ -110,7 +111,7 @@ inBothRoles('counting unread messages again after a change of options', (test) =
   test('counts pruned messages once when they are fetched again', async (world, open) => {
     await prepare(world, open)
     for (let visit = 0; visit < 2; visit++) {
-      await world.browser.archive.prune({ maxCount: 30 })
+      await prune(world.browser.archive, { maxCount: 30 })
       const chat = await open({ about, pageSize: 2 })
       await scrollBack(world, chat)
       expect([chat.messages.length, chat.status.unread]).to.eql([60, 60])
