@@ -108,11 +108,6 @@ export interface ArchiveCriteria {
   /** The end of the time range (exclusive). */
   readonly timeEnd?: TimeInput | undefined
   /**
-   * Resumes after this position, in the direction of iteration. The message at the position itself
-   * is not returned.
-   */
-  readonly after?: ArchivePosition | undefined
-  /**
    * The order of the results: `forward` is oldest first, and `backward` is newest first.
    *
    * @default 'forward'

@@ -8,7 +8,6 @@ import {
 import { cutRanges, type TimeRange } from '../../base/lib/ranges.ts'
 import { type TimeInput, toNanoseconds, toTimestamp } from '../../base/lib/time.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../../base/message/message.ts'
-import { compareMessages } from '../../base/message/order.ts'
 import { warnAboutTopic } from '../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type {
@@ -32,7 +31,6 @@ const CRITERIA: readonly (keyof ArchiveCriteria)[] = [
   'pubsubTopic',
   'timeStart',
   'timeEnd',
-  'after',
   'direction'
 ]
 
@@ -95,7 +93,7 @@ export function toHashes(hashes: readonly Uint8Array[]): Uint8Array<ArrayBuffer>
 export function toSelection(criteria: ArchiveCriteria = {}): Selection {
   assertKnownKeys(criteria, CRITERIA, 'criteria.')
   const toBound = DERIVED in criteria ? toTimestamp : toNanoseconds
-  const { contentTopics = [], pubsubTopic, after, direction = 'forward' } = criteria
+  const { contentTopics = [], pubsubTopic, direction = 'forward' } = criteria
   const forward = direction === 'forward'
   if (!forward && direction !== 'backward') {
     throw new InvalidArgumentError('criteria.direction', "must be 'forward' or 'backward'")
@@ -103,16 +101,10 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
   if (!Array.isArray(contentTopics)) {
     throw new InvalidArgumentError('criteria.contentTopics', 'must be an array')
   }
-  let from = toTime(criteria.timeStart, 'criteria.timeStart', toBound) ?? MIN_TIME
-  let to = toTime(criteria.timeEnd, 'criteria.timeEnd', toBound) ?? MAX_TIME
+  const from = toTime(criteria.timeStart, 'criteria.timeStart', toBound) ?? MIN_TIME
+  const to = toTime(criteria.timeEnd, 'criteria.timeEnd', toBound) ?? MAX_TIME
   if (to < from) {
     throw new InvalidArgumentError('criteria.timeEnd', 'must not be before timeStart')
-  }
-  const start = after === undefined ? undefined : copyPosition(after)
-  if (start !== undefined) {
-    const time = timeOf(start)
-    from = forward && time > from ? time : from
-    to = !forward && time < to ? time + 1n : to
   }
   const isAll = criteria.contentTopics === undefined
   const topics = new Set(contentTopics)
@@ -129,8 +121,7 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
       timeOf(message) >= from &&
       timeOf(message) < to &&
       (isAll || topics.has(message.contentTopic)) &&
-      (pubsubTopic === undefined || message.pubsubTopic === pubsubTopic) &&
-      (start === undefined || compareMessages(message, start) * (forward ? 1 : -1) > 0)
+      (pubsubTopic === undefined || message.pubsubTopic === pubsubTopic)
   }
 }
 
@@ -198,13 +189,6 @@ function copyMessage(message: ArchivedMessage): ArchivedMessage {
     originalHash: originalHash && copyHash(originalHash, 'message.originalHash'),
     isLate: isLate ? true : undefined
   })
-}
-
-function copyPosition(after: ArchivePosition): ArchivePosition {
-  return {
-    messageHash: copyHash(after?.messageHash, 'criteria.after.messageHash'),
-    timestamp: toTime(after.timestamp, 'criteria.after.timestamp', toTimestamp)
-  }
 }
 
 function copyHash(hash: Uint8Array, parameter: string): Uint8Array<ArrayBuffer> {

@@ -165,17 +165,6 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
         expect(await walk({ contentTopics: [] })).to.deep.equal([])
       })
 
-      it('continues after a position, even if no message is stored there', async () => {
-        const many = history(90)
-        await archive.putMany(many)
-        const place = many[50] as StoredMessage
-        expect(await collect(archive.walk({ after: place }))).to.deep.equal(many.slice(51))
-        const before = await collect(archive.walk({ after: place, direction: 'backward' }))
-        expect(before).to.deep.equal(many.slice(0, 50).reverse())
-        const between = { timestamp: place.timestamp ?? 0n, messageHash: new Uint8Array(32) }
-        expect(await collect(archive.walk({ after: between }))).to.deep.equal(many.slice(50))
-      })
-
       it('returns each message once while others are added and removed', async () => {
         const many = history(400)
         await archive.putMany(many)
@@ -212,9 +201,7 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
           { timeStart: 5n, timeEnd: 4n },
           { timeStart: 5 },
           { contentTopics: 'a' },
-          { contentTopic: '/app/1/a/proto' },
-          { after: { timestamp: 5n } },
-          { after: { timestamp: 5, messageHash: new Uint8Array(32) } }
+          { contentTopic: '/app/1/a/proto' }
         ]
         for (const criteria of bad) {
           expect(() => archive.walk(criteria as ArchiveCriteria))
@@ -453,9 +440,9 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
       expect([await archive.getMark('put'), await archive.getMark('set')]).to.deep.equal([[1], [2]])
       expect(await callAndWipe(archive.has.bind(archive), hashes())).to.deep.equal([true])
       expect(await callAndWipe(archive.get.bind(archive), hashes())).to.deep.equal([message])
-      const after = structuredClone(message)
+      const criteria = { timeStart: 2n, contentTopics: [message.contentTopic] }
       expect(
-        textsOf(await collect(callAndWipe(archive.walk.bind(archive), { after })))
+        textsOf(await collect(callAndWipe(archive.walk.bind(archive), criteria)))
       ).to.deep.equal(['b'])
     })
 

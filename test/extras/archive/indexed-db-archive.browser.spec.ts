@@ -65,7 +65,11 @@ describe('createIndexedDbArchive', () => {
       for (const direction of ['forward', 'backward'] as const) {
         const page: StoredMessage[] = []
         count = 0
-        for await (const message of archive.walk({ direction, after: all[305] })) {
+        const rest =
+          direction === 'forward'
+            ? { timeStart: all[306]!.timestamp }
+            : { timeEnd: all[305]!.timestamp }
+        for await (const message of archive.walk({ direction, ...rest })) {
           if (page.push(message) === 50) break
         }
         expect(page).to.eql(

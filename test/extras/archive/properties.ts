@@ -32,7 +32,6 @@ const criteria: fc.Arbitrary<ArchiveCriteria> = fc
     contentTopics: fc.option(fc.subarray(TOPICS), { nil: undefined }),
     pubsubTopic: fc.option(fc.constantFrom(...PUBSUB_TOPICS), { nil: undefined }),
     times: fc.option(fc.tuple(time, time), { nil: undefined }),
-    after: fc.option(message, { nil: undefined }),
     direction: fc.constantFrom('forward' as const, 'backward' as const)
   })
   .map(({ times, ...rest }) => {
@@ -82,18 +81,14 @@ class Model {
   }
 
   walk({ contentTopics, pubsubTopic, ...rest }: ArchiveCriteria): string[] {
-    const { timeStart, timeEnd, after, direction } = rest
+    const { timeStart, timeEnd, direction } = rest
     const forward = direction === 'forward'
     const found = this.#messages.filter(
       (one) =>
         (contentTopics?.includes(one.contentTopic) ?? true) &&
         (pubsubTopic === undefined || one.pubsubTopic === pubsubTopic) &&
         (timeStart === undefined || (one.timestamp ?? 0n) >= (timeStart as bigint)) &&
-        (timeEnd === undefined || (one.timestamp ?? 0n) < (timeEnd as bigint)) &&
-        (after === undefined ||
-          (forward
-            ? byOrder(one, after as StoredMessage) > 0
-            : byOrder(one, after as StoredMessage) < 0))
+        (timeEnd === undefined || (one.timestamp ?? 0n) < (timeEnd as bigint))
     )
     return hashesOf(forward ? found : found.reverse())
   }
