@@ -1,17 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { Listeners } from '../../base/lib/listeners.ts'
-import { ClosedError } from '../../errors.ts'
-import type { ArchiveCallOptions, ArchivedMessage } from '../archive/archive.ts'
-import { ArchiveListeners } from '../archive/archive-listeners.ts'
+import { ArchiveFront } from '../archive/archive-front.ts'
 import type { ChannelArchive, Receipt } from '../archive/channel-archive.ts'
 import { GroupCommit } from '../archive/group-commit.ts'
-import {
-  type Selection,
-  toArchiveKeys,
-  toHashes,
-  toPutInput,
-  toSelection
-} from '../archive/input.ts'
 import { byTopic } from '../archive/receipts.ts'
 import {
   addMessages,
@@ -30,9 +21,8 @@ const RESERVE_BYTES = 32_768
 
 /** Implements the archive of channels over a file. Closing it closes the file. */
 export function createSqliteArchive(file: SqliteFile): ChannelArchive {
-  const listeners = new ArchiveListeners()
+  const front = new ArchiveFront()
   const arrivals = new Listeners<[string, Receipt[]]>()
-  let closing: Promise<void> | undefined
 
   const puts = new GroupCommit(async (input) => {
     await setImmediate() // SQLite never waits, so a loop of writes would keep sockets and timers from running.
@@ -40,67 +30,37 @@ export function createSqliteArchive(file: SqliteFile): ChannelArchive {
     for (const topic of byTopic(receipts)) {
       arrivals.emit(topic)
     }
-    listeners.added.emit(added)
-    listeners.confirmed.emit(confirmed)
+    front.added.emit(added)
+    front.confirmed.emit(confirmed)
     return new Set(added.map(({ messageHash }) => messageHash))
   })
 
-  /** Returns the file, unless the archive is closed or the call aborted. */
-  function use({ signal }: ArchiveCallOptions = {}): SqliteFile {
-    if (closing !== undefined) {
-      throw new ClosedError('the archive')
-    }
-    signal?.throwIfAborted()
+  /** Returns the file, unless the archive is closed. */
+  function use(): SqliteFile {
+    front.assertUsable()
     return file
   }
 
-  async function* walk(
-    selection: Selection,
-    { signal }: ArchiveCallOptions = {}
-  ): AsyncGenerator<ArchivedMessage> {
-    for (const message of walkMessages(use({ signal }), selection)) {
-      yield message
-      use({ signal })
-    }
-  }
-
-  const archive: ChannelArchive = {
+  return {
+    ...front.toArchive({
+      put: (input, options) => puts.put(input, [options?.signal]),
+      has: async (hashes) => hashes.map((hash) => isStored(file, hash) || isDropped(file, hash)),
+      get: async (hashes) => hashes.map((hash) => readMessage(file, hash)),
+      walk: (selection) => walkMessages(file, selection),
+      count: async () => countMessages(file),
+      read: async (table, key) => file.get(table, key),
+      close: () => puts.idle().then(() => file.close())
+    }),
     reserveBytes: RESERVE_BYTES,
-    async putMany(messages, options = {}) {
-      use(options)
-      return await puts.put(toPutInput(messages, options), [options.signal])
-    },
-    async has(hashes, options) {
-      use(options)
-      return toHashes(hashes).map((hash) => isStored(file, hash) || isDropped(file, hash))
-    },
-    async get(hashes, options) {
-      use(options)
-      return toHashes(hashes).map((hash) => readMessage(file, hash))
-    },
-    walk: (criteria, options) => walk(toSelection(criteria), options),
-    walkKeys: (criteria, options) => toArchiveKeys(walk(toSelection(criteria), options)),
-    count: async (options) => countMessages(use(options)),
-    getCoverage: async (name, options) => use(options).get('coverage', name),
-    getMark: async (key, options) => use(options).get('marks', key),
     async getMarks(prefix) {
       const keys = use().keys('marks', prefix)
       return new Map(keys.map((key) => [key, file.get('marks', key)]))
-    },
-    async setMark(key, value, options) {
-      await archive.putMany([], { ...options, marks: { [key]: value } })
     },
     receipts: async (query) => readReceipts(use(), query),
     findReceipts: async (...args) => findReceipts(use(), ...args),
     lastSeq: async (topic) => use().get<number>('last_seqs', topic) ?? 0,
     updateReceipts: async (...args) => use().change(() => updateReceipts(file, ...args)),
     scrub: async () => use().scrub(),
-    ...listeners.toMethods(use),
-    onArrival: (listener) => arrivals.add((event) => listener(...event)),
-    async close() {
-      closing ??= puts.idle().then(() => file.close())
-      await closing
-    }
+    onArrival: (listener) => arrivals.add((event) => listener(...event))
   }
-  return archive
 }
