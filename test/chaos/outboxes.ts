@@ -115,9 +115,12 @@ export class ChaosOutbox {
       { lightPush, store, storage: this.#storage },
       {
         restamp: this.#restamp,
-        minBackoffMs: 50,
-        maxBackoffMs: 500,
-        platform: { locks: undefined, createChannel: undefined }
+        platform: {
+          minBackoffMs: 50,
+          maxBackoffMs: 500,
+          locks: undefined,
+          createChannel: undefined
+        }
       }
     )
     outbox.onChange(({ entry }) => this.#recordHashes(entry))

@@ -259,7 +259,7 @@ describe('createOutbox in a browser', () => {
     const name = newName()
     const lightPush = new Pushes()
     lightPush.isOffline = true
-    const options = { minBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 }
+    const options = { platform: { minBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 } }
     const before = await createOutbox(
       { lightPush: lightPush.client, storage: indexedDbStorage(name) },
       options
@@ -283,7 +283,7 @@ describe('createOutbox in a browser', () => {
   it('stops when its lock is stolen, and requests it again', async () => {
     const name = newName()
     const lightPush = new Pushes()
-    const options = { minBackoffMs: 1 }
+    const options = { platform: { minBackoffMs: 1 } }
     const outbox = await createOutbox(
       { lightPush: lightPush.client, storage: indexedDbStorage(name) },
       options

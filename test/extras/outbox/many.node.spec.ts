@@ -26,14 +26,13 @@ describe('an outbox with many messages', () => {
     })
   }
 
-  for (const [ordered, maxConcurrent, count] of [
-    [false, undefined, 100],
-    [false, 2, 16],
-    [true, undefined, 8]
+  for (const [ordered, count] of [
+    [false, 100],
+    [true, 8]
   ] as const) {
-    it(`sends ${count} in 8 round trips with ordered: ${ordered}, maxConcurrent: ${maxConcurrent}`, async () => {
+    it(`sends ${count} in 8 round trips with ordered: ${ordered}`, async () => {
       const node = Object.assign(new LimitedNode(time), { perSecond: Infinity })
-      outbox = await node.openOutbox({ maxConcurrent })
+      outbox = await node.openOutbox()
       for (let index = 0; index < 100; index++) {
         await outbox.enqueue(text(`${index}`), { ordered })
       }

@@ -205,14 +205,14 @@ describe('createOutbox', () => {
       ])
     })
 
-    it('respects maxConcurrent', async () => {
-      const outbox = await create(new Tab(), { maxConcurrent: 2 })
+    it('makes at most four requests at once', async () => {
+      const outbox = await create()
       for (let index = 0; index < 20; index++) {
         await outbox.enqueue(text(`${index}`, `/app/1/${index}/proto`))
       }
       await world.clock.pass(5_000)
       expect(world.departures).to.have.length(20)
-      expect(world.mostUnderWay).to.equal(2)
+      expect(world.mostUnderWay).to.equal(4)
     })
 
     it('continues after a message that every node refuses', async () => {
@@ -656,7 +656,7 @@ describe('createOutbox', () => {
   })
 
   describe('retries', () => {
-    it('back off exponentially, with jitter, up to maxBackoffMs', async () => {
+    it('back off exponentially, with jitter, up to a minute', async () => {
       world.pushes = Array.from({ length: 200 }, () => 'not-sent')
       const times: number[] = []
       const { push } = world.components().lightPush
