@@ -1,6 +1,6 @@
 import { toHex } from '../../base/lib/bytes.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
-import type { ArchivedMessage } from './archive.ts'
+import type { ArchivedMessage, Coverage } from './archive.ts'
 import type { Receipt } from './channel-archive.ts'
 import { type Chunk, fromChunk, toChunks, toContents } from './chunk.ts'
 import type { PutInput } from './input.ts'
@@ -84,6 +84,29 @@ async function confirmMessages(
     }
   }
   return changed
+}
+
+/** Changes each coverage, and writes only those that have changed. `undefined` deletes one. */
+export async function changeCoverage(
+  store: IDBObjectStore,
+  update: (coverage: Coverage, name: string) => Coverage | undefined
+): Promise<void> {
+  for (const [name, old] of await readEntries<Coverage>(store)) {
+    const coverage = update(old, name)
+    if (coverage !== old) {
+      putValue(store, name, coverage)
+    }
+  }
+}
+
+/** Returns the records whose keys start with a prefix. */
+export async function readEntries<T>(store: IDBObjectStore, prefix = ''): Promise<Map<string, T>> {
+  const range = IDBKeyRange.bound(prefix, `${prefix}\uffff`)
+  const [keys, values] = await Promise.all([
+    resultOf<string[]>(store.getAllKeys(range)),
+    resultOf<T[]>(store.getAll(range))
+  ])
+  return new Map(keys.map((key, index) => [key, values[index] as T]))
 }
 
 function putValue(store: IDBObjectStore, key: string, value: unknown): void {

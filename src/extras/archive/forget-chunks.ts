@@ -1,6 +1,6 @@
 import { visitDatabase } from '../lib/database.ts'
 import { change, resultOf } from '../lib/indexed-db.ts'
-import { STORES } from './chunk-store.ts'
+import { changeCoverage, STORES } from './chunk-store.ts'
 import { isCoverageOf } from './retention.ts'
 import { SCHEMA_VERSION, upgradeSchema } from './schema.ts'
 
@@ -18,11 +18,9 @@ export async function forgetMessages(
       )) {
         chunks.delete(key)
       }
-      for (const key of await resultOf<string[]>(coverage.getAllKeys())) {
-        if (isCoverageOf(contentTopic, key)) {
-          coverage.delete(key)
-        }
-      }
+      await changeCoverage(coverage, (old, key) =>
+        isCoverageOf(contentTopic, key) ? undefined : old
+      )
       markKeys.forEach((key) => marks.delete(key))
       receipts.delete(range)
       lastSeqs.delete(contentTopic)

@@ -1,5 +1,6 @@
 import { resultOf, storeOf } from '../lib/indexed-db.ts'
 import type { ChannelArchive, ChannelArchiveInit } from './channel-archive.ts'
+import { readEntries } from './chunk-store.ts'
 import { openArchiveStore } from './indexed-db-archive.ts'
 import { toHashes } from './input.ts'
 import {
@@ -7,7 +8,6 @@ import {
   addReceipts,
   findReceipts,
   isDropped,
-  readEntries,
   readReceipts,
   updateReceipts,
   withoutRemoved

@@ -1,10 +1,10 @@
 import { toHex } from '../../base/lib/bytes.ts'
 import { groupBy } from '../../base/lib/group-by.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
-import type { ArchivedMessage, Coverage } from './archive.ts'
+import type { ArchivedMessage } from './archive.ts'
 import type { ChannelArchive, Receipt, ReceiptQuery } from './channel-archive.ts'
 import { type Chunk, fromChunk } from './chunk.ts'
-import { changeMessages, MAX_READ_CHUNKS, STORES } from './chunk-store.ts'
+import { changeCoverage, changeMessages, MAX_READ_CHUNKS, STORES } from './chunk-store.ts'
 import { byTopic, changesMessage, namesOf, toReceipts, toRest, toSaved } from './receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
@@ -161,24 +161,9 @@ export async function updateReceipts(
       return changed.has(hash) ? toRest(message, changed.get(hash)) : message
     })
     if (updateCoverage !== undefined) {
-      for (const [name, old] of await readEntries<Coverage>(coverageStore)) {
-        const coverage = updateCoverage(old, name)
-        if (coverage !== old) {
-          coverageStore.put(coverage, name)
-        }
-      }
+      await changeCoverage(coverageStore, updateCoverage)
     }
   })
-}
-
-/** Returns the records whose keys start with a prefix. */
-export async function readEntries<T>(store: IDBObjectStore, prefix = ''): Promise<Map<string, T>> {
-  const range = IDBKeyRange.bound(prefix, `${prefix}\uffff`)
-  const [keys, values] = await Promise.all([
-    resultOf<string[]>(store.getAllKeys(range)),
-    resultOf<T[]>(store.getAll(range))
-  ])
-  return new Map(keys.map((key, index) => [key, values[index] as T]))
 }
 
 /** Rewrites each page that one of the items belongs to. */

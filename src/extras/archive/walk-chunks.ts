@@ -1,9 +1,9 @@
 import { compareBytes } from '../../base/lib/bytes.ts'
 import { compareMessages } from '../../base/message/order.ts'
-import { resultOf, storeOf } from '../lib/indexed-db.ts'
+import { resultOf } from '../lib/indexed-db.ts'
 import type { ArchivedMessage } from './archive.ts'
 import { CHUNK_SPAN, type Chunk, fromChunk, fromKey, invertKey, toTimeKey } from './chunk.ts'
-import { type Key, MAX_READ_CHUNKS, type Run, readChunks } from './chunk-store.ts'
+import { type Key, MAX_READ_CHUNKS, readChunks } from './chunk-store.ts'
 import type { Selection } from './input.ts'
 
 /** Chunks in the first read of a walk: enough for a screen. Each further read doubles, up to the limit. */
@@ -15,9 +15,13 @@ interface Read {
   readonly next?: Key | undefined
 }
 
-/** Iterates over the matching messages in order. Holds one read in memory, and the chunks that overlap with the next one. */
+/**
+ * Iterates over the matching messages in order. Holds one read in memory, and the chunks that overlap with the next one.
+ *
+ * @param withStore - runs one read on the object store of the chunks
+ */
 export async function* walkMessages(
-  run: Run,
+  withStore: <T>(read: (store: IDBObjectStore) => Promise<T>) => Promise<T>,
   selection: Selection
 ): AsyncGenerator<ArchivedMessage> {
   const { forward, topic, from, to, matches } = selection
@@ -31,13 +35,12 @@ export async function* walkMessages(
     limit = Math.min(2 * limit, MAX_READ_CHUNKS)
   ) {
     const start: Key = lower
-    const [across, { chunks, next }] = await run((database) => {
-      const store = storeOf(database, 'chunks')
-      return Promise.all([
+    const [across, { chunks, next }] = await withStore((store) =>
+      Promise.all([
         limit === FIRST_READ_CHUNKS ? readAcross(store, topic, forward ? from : to) : [],
         readFrom(store, selection, start, limit)
       ])
-    })
+    )
     lower = next
     pending = pending.concat([...across, ...chunks].flatMap(fromChunk).filter(matches)).sort(order)
     const edge = next && fromKey(forward ? next : invertKey(next))
@@ -53,13 +56,13 @@ export async function* walkMessages(
   }
 }
 
-/** Reads the chunks that start before a time, and do not end before it. Their keys show which those are, so no others are read. */
-async function readAcross(
+/** Reads the chunks that start before a time, or before a key of that time, and do not end before it. Their keys show which those are, so no others are read. */
+export async function readAcross(
   store: IDBObjectStore,
   topic: string | undefined,
-  time: bigint
+  time: bigint,
+  key: Key = toTimeKey(time)
 ): Promise<Chunk[]> {
-  const key = toTimeKey(time)
   const range = toRange(topic, invertKey(toTimeKey(time + CHUNK_SPAN)), invertKey(key))
   const starts = await resultOf<ArrayBuffer[]>(toIndex(store, topic, 'end').getAllKeys(range))
   return await readChunks(
