@@ -2,7 +2,7 @@ import { Pauses } from '../../base/lib/async/backoff.ts'
 import { wallNow } from '../../base/lib/async/clock.ts'
 import { withSignals } from '../../base/lib/async/deadline.ts'
 import { createRequestId } from '../../base/lib/bytes.ts'
-import { LOCK_LOST, type TabLocks } from './locks.ts'
+import { LOCK_LOST, type Locks } from './locks.ts'
 
 /** How long other tabs have to answer. */
 export const ANSWER_MS = 500
@@ -21,7 +21,7 @@ type Claim = readonly [rank: number, id: string]
  */
 export async function requestBroadcastLock<T>(
   name: string,
-  { steal, signal }: Parameters<TabLocks['request']>[1],
+  { steal, signal }: Parameters<Locks['request']>[1],
   callback: (lock: unknown) => Promise<T>
 ): Promise<T> {
   const tabs = new BroadcastChannel(`${name}/lock`)

@@ -1,7 +1,7 @@
 import { Pauses } from '../../base/lib/async/backoff.ts'
 import { delay } from '../../base/lib/async/deadline.ts'
 import { isHidden, onOnline } from '../../base/lib/listeners.ts'
-import { requestLock, type TabLocks } from './locks.ts'
+import { type Locks, requestLock } from './locks.ts'
 
 const ANSWER_TIMEOUT_MS = 1_000
 /** Pause after an answer. */
@@ -16,7 +16,7 @@ const RETRY_MS = 1_000
 export interface ElectionInit<T = void> {
   /** Name of the lock that the leading tab holds. */
   readonly name: string
-  readonly locks: Pick<TabLocks, 'request'> | undefined
+  readonly locks: Locks | undefined
   /** Does the leader's work until the signal is aborted. */
   readonly lead: (signal: AbortSignal) => Promise<T>
   /** Asks the leading tab to show that its timers and its storage work. */
@@ -45,7 +45,7 @@ export async function leadOnce<T>(init: ElectionInit<T>): Promise<T> {
   const { name, locks, lead, onWaiting, signal } = init
   const unfit = new AbortController()
   const waiting = new AbortController()
-  const hold = async (options: Parameters<TabLocks['request']>[1]): Promise<T> => {
+  const hold = async (options: Parameters<Locks['request']>[1]): Promise<T> => {
     const ended = new AbortController()
     try {
       return await requestLock(locks, name, options, async () => {

@@ -3,22 +3,13 @@ export interface Locks {
   /** Runs the callback while holding the lock. */
   request<T>(
     name: string,
-    options: { readonly signal?: AbortSignal },
+    options: { readonly mode?: 'shared'; readonly steal?: boolean; readonly signal?: AbortSignal },
     callback: (lock: unknown) => Promise<T>
   ): Promise<T>
 }
 
 /** The part of the Web Locks API that tabs use. */
-export interface TabLocks {
-  request<T>(
-    name: string,
-    options: {
-      readonly mode?: 'shared'
-      readonly steal?: boolean
-      readonly signal?: AbortSignal
-    },
-    callback: (lock: unknown) => Promise<T>
-  ): Promise<T>
+export interface TabLocks extends Locks {
   query(): Promise<{ readonly held?: readonly { readonly name?: string }[] }>
 }
 

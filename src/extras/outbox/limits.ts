@@ -2,8 +2,8 @@ import { groupBy } from '../../base/lib/group-by.ts'
 import { LimitExceededError } from '../../errors.ts'
 import type { NewEntry } from './enqueue.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
-import type { EntryList } from './entry-list.ts'
-import type { OutboxParts, OutboxSettings } from './options.ts'
+import type { OutboxSettings } from './options.ts'
+import { type EntryChange, type OutboxSession, saveEntry } from './session.ts'
 import { dropWithdrawn, findWithdrawals } from './withdrawals.ts'
 
 /** What an entry waits for, or how it has ended. Each kind has limits of its own, so that none displaces another. */
@@ -40,20 +40,24 @@ export function findExcess(
     : undefined
 }
 
+/** Saves the final state of an entry, and removes the oldest finished entries if there are too many. */
+export async function finishEntry(
+  session: OutboxSession,
+  entry: OutboxEntry,
+  change: EntryChange
+): Promise<undefined> {
+  await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
+  await session.semaphores.forgetting.run(() => forgetOldest(session), undefined)
+}
+
 /** Drops withdrawn entries, and removes the oldest finished ones of each kind that has passed its limits. */
-export async function forgetOldest({
+async function forgetOldest({
   components,
   settings,
   entries,
   notifyTabs,
   drop
-}: {
-  readonly components: OutboxParts
-  readonly settings: OutboxSettings
-  readonly entries: EntryList
-  readonly notifyTabs: (ids: readonly string[]) => void
-  readonly drop: (id: string) => Promise<unknown>
-}): Promise<void> {
+}: OutboxSession): Promise<void> {
   const oldest = [...groupBy(entries.finished().reverse(), kindOf)].flatMap(([kind, all]) => {
     let bytes = 0
     return all.filter(({ sizeBytes }, index) => {

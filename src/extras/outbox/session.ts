@@ -4,31 +4,9 @@ import { definedOnly } from '../../base/lib/checks.ts'
 import { StorageError } from '../../errors.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
-import { forgetOldest } from './limits.ts'
 import type { OutboxParts, OutboxSettings } from './options.ts'
 
-/** A change to an entry. Omitted details of the last attempt are deleted. */
-export type EntryChange = Partial<
-  Pick<
-    OutboxEntry,
-    | 'state'
-    | 'enqueuedAtMs'
-    | 'attempts'
-    | 'sent'
-    | 'isRetried'
-    | 'reason'
-    | 'statusCode'
-    | 'detail'
-    | 'isOperatorsReason'
-    | 'nextAttemptAtMs'
-    | 'waitingUntilMs'
-    | 'needsProof'
-    | 'isCancelled'
-    | 'finishedAtMs'
-  >
->
-
-const NO_DETAILS: EntryChange = {
+const NO_DETAILS = {
   reason: undefined,
   statusCode: undefined,
   detail: undefined,
@@ -37,7 +15,21 @@ const NO_DETAILS: EntryChange = {
   waitingUntilMs: undefined,
   needsProof: undefined,
   isCancelled: undefined
-}
+} as const
+
+/** A change to an entry. Omitted details of the last attempt are deleted. */
+export type EntryChange = Partial<
+  Pick<
+    OutboxEntry,
+    | keyof typeof NO_DETAILS
+    | 'state'
+    | 'enqueuedAtMs'
+    | 'attempts'
+    | 'sent'
+    | 'isRetried'
+    | 'finishedAtMs'
+  >
+>
 
 /** The time during which this tab is the one that sends. Only a session changes unfinished entries, but any tab can cancel one. */
 export interface OutboxSession {
@@ -100,14 +92,4 @@ export async function saveEntry(
   change: EntryChange
 ): Promise<OutboxEntry> {
   return await retry(session.pauses, () => writeEntry(session, entry, change), session.lost)
-}
-
-/** Saves the final state of an entry, and removes the oldest finished entries if there are too many. */
-export async function finishEntry(
-  session: OutboxSession,
-  entry: OutboxEntry,
-  change: EntryChange
-): Promise<undefined> {
-  await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
-  await session.semaphores.forgetting.run(() => forgetOldest(session), undefined)
 }
