@@ -38,7 +38,7 @@ export interface NodeSyncInit {
 
 /**
  * Starts to sync and to answer sessions, if sync is turned on. Call it before the node starts, so that identify announces the
- * protocols to the first peer. Sync serves no lookups, because the node already answers store queries by hash.
+ * protocols to the first peer.
  */
 export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
   const { options, archive, dropped, store } = init
@@ -61,7 +61,6 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
         ? options.maxMessageBytes + TOPIC_BYTES
         : undefined,
     serve: true,
-    serveLookups: false,
     maxEntries,
     platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
   }

@@ -98,11 +98,6 @@ export interface SyncOptions {
    */
   readonly serve?: boolean | undefined
   /**
-   * Whether to answer store lookups by hash from peers that have a sync session with this node.
-   * Turn this off if the node already serves the store protocol. Defaults to the value of `serve`.
-   */
-  readonly serveLookups?: boolean | undefined
-  /**
    * Whether to sync automatically: on startup, after every reconnection, and every `intervalMs`. If
    * false, a sync starts only when you call {@link Sync.syncNow}.
    *
@@ -185,7 +180,6 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     pubsubTopics: [],
     contentTopics: [],
     serve: false,
-    serveLookups: options.serve ?? false,
     automatic: true,
     lockName: 'waku-light:sync'
   }

@@ -2,13 +2,7 @@ import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { hasErrorCode, StorageError, StorageFullError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
-import {
-  decodeStoreQueryResponse,
-  encodeStoreQueryRequest,
-  RECONCILIATION_PROTOCOL,
-  STORE_QUERY_3_PROTOCOL,
-  TRANSFER_PROTOCOL
-} from 'waku-light/wire'
+import { RECONCILIATION_PROTOCOL, TRANSFER_PROTOCOL } from 'waku-light/wire'
 import { decodeSyncPayload, encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import { encodeTransfer } from '../../../src/base/wire/sync-transfer.ts'
 import type { SyncProgress } from '../../../src/extras/sync/index.ts'
@@ -103,46 +97,6 @@ describe('createSync', () => {
     const { sync } = await startSync(a, [])
     const error = await sync.syncNow().catch((reason: unknown) => reason)
     expect(hasErrorCode(error, 'ERR_NO_USABLE_PEER') && error.failures).to.deep.equal([])
-  })
-
-  it('lets no peer look up its messages without a session', async () => {
-    const [a, b] = pair()
-    const messages = makeMessages(1)
-    await startSync(a, messages, { serve: true })
-    const stream = lpStream(await b.open(a, STORE_QUERY_3_PROTOCOL))
-    await stream.write(
-      encodeStoreQueryRequest({
-        requestId: 'r',
-        includeData: true,
-        contentTopics: [],
-        messageHashes: [messages[0]!.messageHash],
-        paginationForward: true
-      })
-    )
-    const answer = decodeStoreQueryResponse((await stream.read()).subarray(), 10)
-    expect(answer).to.deep.include({ statusCode: 503, messages: [] })
-  })
-
-  it('emits sync:failed if the archive fails during a lookup', async () => {
-    const [a, b] = pair()
-    const { sync, archive } = await startSync(a, [], { serve: true })
-    const failure = new StorageError('unavailable', 'out of order')
-    archive.get = async () => await Promise.reject(failure)
-    const told = Promise.withResolvers<unknown>()
-    sync.onEvent(({ type, detail }) => type === 'sync:failed' && told.resolve(detail))
-    // makes the other side start with a session
-    await (await startSync(b, [])).sync.syncNow()
-    const stream = lpStream(await b.open(a, STORE_QUERY_3_PROTOCOL))
-    await stream.write(
-      encodeStoreQueryRequest({
-        requestId: 'r',
-        includeData: true,
-        contentTopics: [],
-        messageHashes: [new Uint8Array(32)],
-        paginationForward: true
-      })
-    )
-    expect(await told.promise).to.deep.equal({ peerId: 'theirs', error: failure })
   })
 
   it('fetches messages that were not transferred, from the peer first, then from other nodes [SY-5]', async () => {
@@ -394,11 +348,7 @@ describe('createSync', () => {
     await startSync(a, [])
     expect([...a.handlers.keys()]).to.deep.equal([TRANSFER_PROTOCOL])
     const { sync } = await startSync(b, [], { serve: true })
-    expect([...b.handlers.keys()]).to.have.members([
-      TRANSFER_PROTOCOL,
-      RECONCILIATION_PROTOCOL,
-      STORE_QUERY_3_PROTOCOL
-    ])
+    expect([...b.handlers.keys()]).to.have.members([TRANSFER_PROTOCOL, RECONCILIATION_PROTOCOL])
     await sync.close()
     await sync.close()
     expect([...b.handlers.keys()]).to.be.empty
