@@ -1,4 +1,4 @@
-import { isSyncTime } from '../../base/wire/sync-bytes.ts'
+import { assertLimit, isSyncTime } from '../../base/wire/sync-bytes.ts'
 import { SyncIndex } from './engine/sync-index.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
 import type { SyncArchive, SyncKey } from './options.ts'
@@ -26,7 +26,7 @@ export async function openLocalIndex(
   maxEntries: number,
   timeStart: bigint
 ): Promise<LocalIndex> {
-  const index = new SyncIndex({ maxEntries })
+  const index = new SyncIndex()
   /** The index is complete from this time on. */
   let completeSince = timeStart
 
@@ -67,9 +67,10 @@ export async function openLocalIndex(
       if (window.timeStart >= completeSince) {
         return index
       }
-      const older = new SyncIndex({ maxEntries })
+      const older = new SyncIndex()
       for await (const key of archive.walkKeys(window, { signal })) {
         insert(older, key)
+        assertLimit(older.size, maxEntries, 'entries')
       }
       return older
     }

@@ -46,7 +46,7 @@ export class Entries {
     const at = this.#leafOf(entry)
     const leaf = this.#leaf(at)
     const index = lowerBound(leaf, entry)
-    if (isAt(leaf, index, entry)) {
+    if (index < leaf.count && compareKeys(leaf.words, offsetOf(index), entry) === 0) {
       return false
     }
     this.#summed = Math.min(this.#summed, at)
@@ -61,11 +61,6 @@ export class Entries {
     leaf.count++
     this.count++
     return true
-  }
-
-  has(key: Uint32Array): boolean {
-    const leaf = this.#leaf(this.#leafOf(key))
-    return isAt(leaf, lowerBound(leaf, key), key)
   }
 
   /** Returns the number of entries before a key, and XORs their hashes into `sum`. */
@@ -174,10 +169,6 @@ function offsetOf(index: number): number {
 /** The index of the first entry of a leaf that is not before a key. */
 function lowerBound({ words, count }: Leaf, key: Uint32Array): number {
   return partitionPoint(0, count, (index) => compareKeys(words, offsetOf(index), key) < 0)
-}
-
-function isAt({ words, count }: Leaf, index: number, key: Uint32Array): boolean {
-  return index < count && compareKeys(words, offsetOf(index), key) === 0
 }
 
 /** Compares the key at `offset` with `key`. Returns a negative number, zero or a positive number. */

@@ -1,10 +1,4 @@
-import { assertInteger } from '../../../base/lib/checks.ts'
-import {
-  assertHash,
-  assertLimit,
-  assertSyncTime,
-  HASH_BYTES
-} from '../../../base/wire/sync-bytes.ts'
+import { assertHash, assertSyncTime, HASH_BYTES } from '../../../base/wire/sync-bytes.ts'
 import type { RangeBounds, SyncId } from '../../../base/wire/sync-payload.ts'
 import {
   ENTRY_WORDS,
@@ -34,12 +28,6 @@ export interface SyncSummary {
   readonly fingerprint: Uint8Array<ArrayBuffer>
 }
 
-/** Options for {@link SyncIndex}. */
-export interface SyncIndexInit {
-  /** The maximum number of entries in the index. @default 1000000 */
-  readonly maxEntries?: number
-}
-
 const LOWEST_HASH = /* @__PURE__ */ new Uint8Array(HASH_BYTES)
 
 /**
@@ -53,17 +41,11 @@ const LOWEST_HASH = /* @__PURE__ */ new Uint8Array(HASH_BYTES)
  * otherwise.
  */
 export class SyncIndex {
-  readonly #maxEntries: number
   readonly #topics = new TopicTable()
   readonly #entries = new Entries()
   /** Reused by every call that looks up a key. */
   readonly #entry = new Uint32Array(ENTRY_WORDS)
   readonly #key = new DataView(new ArrayBuffer(4 * KEY_WORDS))
-
-  constructor({ maxEntries = 1_000_000 }: SyncIndexInit = {}) {
-    assertInteger('maxEntries', maxEntries, 1)
-    this.#maxEntries = maxEntries
-  }
 
   /** The number of entries. */
   get size(): number {
@@ -76,13 +58,9 @@ export class SyncIndex {
    * @returns false if the message is already in the index
    * @throws an {@link InvalidArgumentError} if the timestamp is negative or does not fit in 63
    * bits, or if the hash is not 32 bytes long
-   * @throws a {@link LimitExceededError} if the index is full
    */
   insert(id: SyncId, topics: SyncTopics): boolean {
     const entry = this.#toKey(id.timestamp, id.hash)
-    if (this.size >= this.#maxEntries && !this.#entries.has(entry)) {
-      assertLimit(this.size + 1, this.#maxEntries, 'entries')
-    }
     const topicId = this.#topics.acquire(topics)
     entry[KEY_WORDS] = topicId
     const isNew = this.#entries.insert(entry)
@@ -147,7 +125,7 @@ export class SyncIndex {
     if (allowed === undefined) {
       return this
     }
-    const selected = new SyncIndex({ maxEntries: this.#maxEntries })
+    const selected = new SyncIndex()
     for (const { words, offset } of this.#entries.slice(this.rank(lower), this.rank(upper))) {
       if (allowed.has(words[offset + KEY_WORDS] as number)) {
         selected.#entries.insert(words.subarray(offset, offset + ENTRY_WORDS))
