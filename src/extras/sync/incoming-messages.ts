@@ -1,4 +1,5 @@
 import { Pauses } from '../../base/lib/async/backoff.ts'
+import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { Deadline, withSignals } from '../../base/lib/async/deadline.ts'
 import { isSame, toHex } from '../../base/lib/bytes.ts'
 import { messageHash, type StoredMessage, type WakuMessage } from '../../base/message/message.ts'
@@ -201,12 +202,7 @@ export class IncomingMessages {
 
 /** The sessions that still accept messages: the running ones, and those that ended less than `LATE_TRANSFER_MS` ago. */
 export class RecentSessions {
-  readonly #now: () => number
   #sessions: readonly IncomingMessages[] = []
-
-  constructor(now: () => number) {
-    this.#now = now
-  }
 
   add(session: IncomingMessages): void {
     this.#sessions = [session, ...this.#current()]
@@ -220,7 +216,7 @@ export class RecentSessions {
   }
 
   #current(): readonly IncomingMessages[] {
-    const nowMs = this.#now()
+    const nowMs = monotonicNow()
     return this.#sessions.filter(({ closesAtMs = Infinity }) => closesAtMs > nowMs)
   }
 }

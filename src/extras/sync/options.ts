@@ -1,4 +1,4 @@
-import { toMonotonic, wallNow } from '../../base/lib/async/clock.ts'
+import { wallNow } from '../../base/lib/async/clock.ts'
 import {
   assertKnownKeys,
   assertMethod,
@@ -149,14 +149,10 @@ export interface SyncOptions {
   readonly platform?: Partial<SyncPlatform> | undefined
 }
 
-/** Dependencies that tests replace. */
+/** Dependencies that the service node or a test replaces. */
 export interface SyncPlatform {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number
-  /** For durations, in milliseconds. */
-  readonly monotonicNow: () => number
-  /** Returns a number from 0 to 1. */
-  readonly random: () => number
   readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
   /** Without locks, every tab syncs. */
   readonly locks: Locks | undefined
@@ -188,8 +184,6 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     ...defaults,
     ...definedOnly(given),
     now: wallNow,
-    monotonicNow: toMonotonic(platform?.now),
-    random: Math.random,
     locks: globalThis.navigator?.locks,
     ...platform
   } as SyncSettings

@@ -1,3 +1,4 @@
+import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { delay } from '../../base/lib/async/deadline.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { SyncContext } from './context.ts'
@@ -17,13 +18,13 @@ const PEER_LAG_MS = 2_000
  * such as the automatic one, this waits for that session and makes the call again.
  */
 export async function repeatAfterOverlap<T>(
-  { sessions, settings }: SyncContext,
+  { sessions }: SyncContext,
   signal: AbortSignal,
   run: () => Promise<T>
 ): Promise<T> {
   for (let repeats = 0; ; repeats++) {
     // A session that ends from now on takes late transfers at least until then.
-    const earliestMs = settings.monotonicNow() + LATE_TRANSFER_MS
+    const earliestMs = monotonicNow() + LATE_TRANSFER_MS
     try {
       return await run()
     } catch (error) {

@@ -1,3 +1,4 @@
+import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { Frames } from '../../base/peers/transport/frames.ts'
@@ -94,7 +95,7 @@ export async function runSession(
     emit({ type: 'sync:failed', detail: { peerId, error } })
     throw error
   } finally {
-    incoming.closesAtMs = settings.monotonicNow() + LATE_TRANSFER_MS
+    incoming.closesAtMs = monotonicNow() + LATE_TRANSFER_MS
   }
 }
 

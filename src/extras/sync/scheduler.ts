@@ -1,4 +1,5 @@
-import { backoffMs, Pauses } from '../../base/lib/async/backoff.ts'
+import { type Backoff, backoffMs, Pauses } from '../../base/lib/async/backoff.ts'
+import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { delay } from '../../base/lib/async/deadline.ts'
 import { fromMilliseconds, type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
 import { isNodeError } from '../../base/lib/verdict.ts'
@@ -33,7 +34,7 @@ export class Scheduler {
   constructor(context: SyncContext) {
     const { settings } = context
     this.#context = context
-    this.#backoff = new PeerBackoff(settings)
+    this.#backoff = new PeerBackoff(settings.intervalMs)
     this.#pauses = new Pauses(settings)
   }
 
@@ -73,11 +74,11 @@ export class Scheduler {
 
   /** @throws a {@link NoUsablePeerError} if no peer offers sync */
   async #findPeers(signal: AbortSignal): Promise<string[]> {
-    const { node, settings } = this.#context
+    const { node } = this.#context
     if (listKnownPeers(node).size === 0) {
       await node.servicePeers?.network(signal) // waits for the search for nodes
     }
-    const peerIds = await findSyncPeers(node, settings.random)
+    const peerIds = await findSyncPeers(node)
     if (peerIds.length === 0) {
       const error = new UnsupportedError('the node does not support Waku Sync')
       const named = node.servicePeers?.candidates() ?? []
@@ -164,23 +165,22 @@ export class Scheduler {
 
 /** Avoids peers that failed, for a time that doubles with each failure. */
 export class PeerBackoff {
-  readonly #settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs'>
+  readonly #backoff: Backoff
   readonly #failures = new Map<string, { count: number; untilMs: number }>()
 
-  constructor(settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs'>) {
-    this.#settings = settings
+  constructor(minBackoffMs: number) {
+    this.#backoff = { minBackoffMs, maxBackoffMs: MAX_BACKOFF_MS }
   }
 
   allows(peerId: string): boolean {
-    return (this.#failures.get(peerId)?.untilMs ?? 0) <= this.#settings.monotonicNow()
+    return (this.#failures.get(peerId)?.untilMs ?? 0) <= monotonicNow()
   }
 
   /** A peer that does not support the protocol is avoided for `MAX_BACKOFF_MS` at once. */
   recordFailure(peerId: string, error: unknown): void {
-    const { intervalMs: minBackoffMs, monotonicNow } = this.#settings
     const { count = 0 } = this.#failures.get(peerId) ?? {}
     const failures = hasErrorCode(error, 'ERR_UNSUPPORTED') ? Infinity : count
-    const pauseMs = backoffMs({ minBackoffMs, maxBackoffMs: MAX_BACKOFF_MS }, failures)
+    const pauseMs = backoffMs(this.#backoff, failures)
     this.#failures.set(peerId, { count: count + 1, untilMs: monotonicNow() + pauseMs })
   }
 

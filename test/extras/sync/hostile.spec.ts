@@ -6,7 +6,7 @@ import type { SyncId, SyncPayload, SyncRange } from '../../../src/base/wire/sync
 import { encodeTransfer } from '../../../src/base/wire/sync-transfer.ts'
 import type { SyncProgress, SyncRejection } from '../../../src/extras/sync/index.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
-import { closeSyncs, makeMessages, NOW, NOW_MS, startSync, storeOf } from './fixtures.ts'
+import { closeSyncs, makeMessages, NOW, startSync, storeOf } from './fixtures.ts'
 import { MemoryNode } from './memory-network.ts'
 import { PUBSUB_TOPIC, toHash } from './twin.ts'
 
@@ -15,7 +15,9 @@ const END = NOW - 20_000_000_000n
 const SCOPE: SyncPayload['scope'] = { layout: 'topics', pubsubTopics: [], contentTopics: [] }
 
 describe('createSync with a hostile peer', () => {
+  const clock = new FakeClock()
   afterEach(closeSyncs)
+  afterEach(() => clock.uninstall())
 
   function pair(): [MemoryNode, MemoryNode] {
     const nodes: [MemoryNode, MemoryNode] = [new MemoryNode('ours'), new MemoryNode('theirs')]
@@ -144,9 +146,9 @@ describe('createSync with a hostile peer', () => {
     const [a, b] = pair()
     b.script(RECONCILIATION_PROTOCOL, () => new Promise(() => undefined))
     const { sync } = await startSync(a, [])
-    const clock = new FakeClock({ mode: 'auto' }).install()
+    const skipping = new FakeClock({ mode: 'auto' }).install()
     const error = await sync.syncNow({ peer: 'theirs' }).catch((caught: unknown) => caught)
-    clock.uninstall()
+    skipping.uninstall()
     expect(error).to.include({ code: 'ERR_TIMEOUT', timeoutMs: 15_000 })
   })
 
@@ -322,11 +324,11 @@ describe('createSync with a hostile peer', () => {
     })
 
     it('accepts missing messages for a minute after the session', async () => {
-      let now = NOW_MS
+      clock.install()
       const [a, b] = pair()
       const [late, later] = makeMessages(2)
       const ours = await startSync(a, [], {
-        platform: { now: () => now, sleep: async () => undefined }
+        platform: { sleep: async () => undefined }
       })
       const items = [later!, late!].map(({ timestamp = 0n, messageHash: hash }) => ({
         timestamp,
@@ -341,7 +343,7 @@ describe('createSync with a hostile peer', () => {
       ours.sync.onEvent(({ type }) => type === 'sync:received' && received.resolve())
       await lpStream(await b.open(a, TRANSFER_PROTOCOL)).write(frameOf(late!))
       await received.promise
-      now += 60_001
+      clock.jump(60_001)
       const transfer = await b.open(a, TRANSFER_PROTOCOL)
       const reset = Promise.withResolvers<void>()
       transfer.addEventListener('close', () => reset.resolve())

@@ -1,17 +1,18 @@
 import { expect } from 'chai'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
+import { delay } from '../../../src/base/lib/async/deadline.ts'
 import { caught } from '../../node/helpers/caught.ts'
-import { closeSyncs, makeMessages, NOW_MS, startSync } from './fixtures.ts'
+import { closeSyncs, makeMessages, startSync } from './fixtures.ts'
 import { MemoryNode } from './memory-network.ts'
 
 describe('syncNow beside another session with the same peer', () => {
   afterEach(closeSyncs)
 
-  async function start(now = () => NOW_MS) {
+  async function start() {
     const node = new MemoryNode('ours')
     const peer = new MemoryNode('theirs')
     node.connect(peer)
-    return { peer, ...(await startSync(node, [], { platform: { now } })) }
+    return { peer, ...(await startSync(node, [])) }
   }
 
   it('waits for its turn at a peer that answers one session at a time', async () => {
@@ -31,11 +32,10 @@ describe('syncNow beside another session with the same peer', () => {
   })
 
   it('tries again if the peer has yet to end the session that has just brought messages', async () => {
-    let nowMs = NOW_MS
-    const { peer, sync } = await start(() => nowMs)
+    const { peer, sync } = await start()
     await startSync(peer, makeMessages(5), { serve: true })
     await sync.syncNow()
-    nowMs += 10
+    await delay(10)
     const answer = peer.handlers.get(RECONCILIATION_PROTOCOL)!
     peer.script(RECONCILIATION_PROTOCOL, async (frames) => {
       peer.handlers.set(RECONCILIATION_PROTOCOL, answer)

@@ -4,20 +4,21 @@ import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import { encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import type { SyncProgress } from '../../../src/extras/sync/index.ts'
 import type { SyncPlatform } from '../../../src/extras/sync/options.ts'
-import { toSyncSettings } from '../../../src/extras/sync/options.ts'
 import { PeerBackoff } from '../../../src/extras/sync/scheduler.ts'
-import { FakeClock } from '../../helpers/fake-clock.ts'
+import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { closeSyncs, makeMessages, NOW_MS, type StartOptions, startSync } from './fixtures.ts'
 import { MemoryNode } from './memory-network.ts'
 
 const MINUTE = 60_000
 
 describe('automatic sync', () => {
+  const clock = useFakeClock({ startMs: NOW_MS })
+  const { random } = Math
   afterEach(closeSyncs)
+  afterEach(() => void (Math.random = random))
 
   /** Starts automatic sync on a node with `peerCount` peers that answer sessions, and records its events. */
   async function started({ platform, ...options }: StartOptions = {}, peerCount = 1) {
-    const clock = new FakeClock({ startMs: NOW_MS })
     const node = new MemoryNode('ours')
     const peers = Array.from({ length: peerCount }, (_, index) => new MemoryNode(`peer${index}`))
     for (const peer of peers) {
@@ -29,11 +30,12 @@ describe('automatic sync', () => {
       events.flatMap(({ type, detail }) => (type === 'sync:end' ? [detail.peerId] : []))
     const ours = await startSync(node, [], {
       automatic: true,
-      platform: { now: clock.now, sleep: clock.sleep, random: () => 0.5, ...platform },
+      platform: { now: clock.now, ...platform },
       ...options
     })
     ours.sync.onEvent((event) => events.push(event))
-    return { ...ours, clock, node, peers, events, ends }
+    await clock.pass(0)
+    return { ...ours, node, peers, events, ends }
   }
 
   /**
@@ -45,7 +47,7 @@ describe('automatic sync', () => {
   async function askedBy(
     answers: readonly ('mismatch' | 'no-ranges' | undefined)[]
   ): Promise<number[]> {
-    const { clock, peers } = await started()
+    const { peers } = await started()
     let asked = 0
     peers[0]?.script(RECONCILIATION_PROTOCOL, async (frames) => {
       const answer = answers[asked++]
@@ -64,7 +66,7 @@ describe('automatic sync', () => {
   }
 
   it('syncs at once, then every five minutes [SY-3]', async () => {
-    const { clock, ends, archive } = await started()
+    const { ends, archive } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['peer0'])
     expect(await archive.count()).to.equal(1)
@@ -76,7 +78,7 @@ describe('automatic sync', () => {
   })
 
   it('compares the last hour without the newest 20 seconds [SY-3]', async () => {
-    const { clock, events } = await started()
+    const { events } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     const start = events.find(({ type }) => type === 'sync:start')
     expect(start)
@@ -88,7 +90,7 @@ describe('automatic sync', () => {
   })
 
   it('uses the configured interval and range', async () => {
-    const { clock, events } = await started({ intervalMs: 7_000, rangeMs: 9_000, jitterMs: 0 })
+    const { events } = await started({ intervalMs: 7_000, rangeMs: 9_000, jitterMs: 0 })
     await clock.untilTimerIn(7_000)
     const start = events.find(({ type }) => type === 'sync:start')
     expect(start)
@@ -102,7 +104,8 @@ describe('automatic sync', () => {
   it('chooses peers at random', async () => {
     // One value per peer and session; peers are tried in the order of these values.
     const values = [0.5, 0.9, 0.1, 0.5, 0.1, 0.2, 0.5, 0.4, 0.8]
-    const { clock, ends } = await started({ platform: { random: () => values.shift() ?? 0 } }, 3)
+    Math.random = () => 1 - (values.shift() ?? 1)
+    const { ends } = await started({}, 3)
     for (let session = 1; session < 4; session++) {
       await clock.untilTimerIn(5 * MINUTE)
       expect(ends()).to.have.lengthOf(session)
@@ -112,7 +115,7 @@ describe('automatic sync', () => {
   })
 
   it('syncs at once with a peer that connects', async () => {
-    const { clock, node, ends } = await started({}, 2)
+    const { node, ends } = await started({}, 2)
     await clock.untilTimerIn(5 * MINUTE)
     const late = new MemoryNode('late')
     await startSync(late, makeMessages(1), { serve: true })
@@ -123,7 +126,7 @@ describe('automatic sync', () => {
   })
 
   it('waits without peers, and syncs when one connects', async () => {
-    const { clock, node, events, ends } = await started({}, 0)
+    const { node, events, ends } = await started({}, 0)
     await clock.untilTimerIn(5 * MINUTE)
     expect(events).to.have.nested.property('[0].detail.error.code', 'ERR_NO_USABLE_PEER')
     const peer = new MemoryNode('late')
@@ -147,7 +150,8 @@ describe('automatic sync', () => {
   })
 
   it('tries another peer if one fails, and avoids that one for longer each time [SY-9]', async () => {
-    const { clock, node, ends } = await started({ platform: { random: () => 0 } })
+    Math.random = () => 0.99
+    const { node, ends } = await started()
     const bad = new MemoryNode('bad')
     let asked = 0
     bad.script(RECONCILIATION_PROTOCOL, async () => {
@@ -191,11 +195,11 @@ describe('automatic sync', () => {
       }
     }
     const first = await started({ lockName: 'mine', platform: { locks } })
-    await first.clock.untilTimerIn(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     const second = await started({ lockName: 'mine', platform: { locks } })
     expect(second.ends()).to.be.empty
     await first.sync.close()
-    await second.clock.untilTimerIn(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(second.ends()).to.deep.equal(['peer0'])
     expect(names).to.deep.equal(['mine', 'mine'])
   })
@@ -205,13 +209,13 @@ describe('automatic sync', () => {
       name: 'SecurityError'
     })
     const locks: SyncPlatform['locks'] = { request: () => Promise.reject(refusal) }
-    const { clock, ends } = await started({ platform: { locks } })
+    const { ends } = await started({ platform: { locks } })
     await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['peer0'])
   })
 
   it('prunes old messages from the index, not from the archive', async () => {
-    const { clock, sync, archive } = await started()
+    const { sync, archive } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     await archive.putMany(makeMessages(10, {}, 0))
     expect(sync.indexSize).to.equal(11)
@@ -222,7 +226,7 @@ describe('automatic sync', () => {
   })
 
   it('removes its listeners and handlers on close', async () => {
-    const { clock, node, sync } = await started()
+    const { node, sync } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     await sync.close()
     expect([node.listenerCount, node.handlers.size]).to.deep.equal([0, 0])
@@ -230,17 +234,19 @@ describe('automatic sync', () => {
 })
 
 describe('PeerBackoff', () => {
+  const clock = useFakeClock()
+
   /** Returns for how long a peer is avoided after some errors, in minutes. */
   function pauseMinutes(...errors: readonly Error[]): number {
-    let nowMs = 0
-    const backoff = new PeerBackoff({ monotonicNow: () => nowMs, intervalMs: 10 * MINUTE })
+    const startMs = clock.nowMs
+    const backoff = new PeerBackoff(10 * MINUTE)
     for (const error of errors) {
       backoff.recordFailure('peer', error)
     }
     while (!backoff.allows('peer')) {
-      nowMs += MINUTE
+      clock.jump(MINUTE)
     }
-    return nowMs / MINUTE
+    return (clock.nowMs - startMs) / MINUTE
   }
 
   it('doubles the pause with each failure, up to the maximum', () => {
@@ -252,13 +258,11 @@ describe('PeerBackoff', () => {
   })
 
   it('does not extend a pause if the clock is set back', () => {
-    let nowMs = 1_000
-    const settings = toSyncSettings({ intervalMs: 10, platform: { now: () => nowMs } })
-    const backoff = new PeerBackoff(settings)
+    const backoff = new PeerBackoff(10)
     backoff.recordFailure('peer', new ConnectionError('gone'))
-    nowMs = 0
+    clock.nowMs -= 1_000
     expect(backoff.allows('peer')).to.equal(false)
-    nowMs = 10
+    clock.jump(10)
     expect(backoff.allows('peer')).to.equal(true)
   })
 

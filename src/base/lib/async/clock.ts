@@ -31,19 +31,6 @@ export function monotonicNowWithSleep(): number {
   return nowMs + sleptMs
 }
 
-/** Returns a clock for durations: {@link monotonicNow}, or an app's own clock without its steps back. */
-export function toMonotonic(now: (() => number) | undefined): () => number {
-  let [lastMs, leadMs] = [-Infinity, 0]
-  return now === undefined
-    ? monotonicNow
-    : () => {
-        const nowMs = now()
-        leadMs += Math.max(0, lastMs - nowMs)
-        lastMs = nowMs
-        return nowMs + leadMs
-      }
-}
-
 /** Ends a timer. */
 export type Cancel = () => void
 
