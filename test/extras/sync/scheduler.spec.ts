@@ -5,20 +5,24 @@ import { encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import type { SyncProgress } from '../../../src/extras/sync/index.ts'
 import type { SyncPlatform } from '../../../src/extras/sync/options.ts'
 import { PeerBackoff } from '../../../src/extras/sync/scheduler.ts'
-import { useFakeClock } from '../../helpers/fake-clock.ts'
+import { FakeClock, useFakeClock } from '../../helpers/fake-clock.ts'
 import { closeSyncs, makeMessages, NOW_MS, type StartOptions, startSync } from './fixtures.ts'
 import { MemoryNode } from './memory-network.ts'
 
 const MINUTE = 60_000
 
 describe('automatic sync', () => {
-  const clock = useFakeClock({ startMs: NOW_MS })
   const { random } = Math
   afterEach(closeSyncs)
-  afterEach(() => void (Math.random = random))
+  afterEach(() => {
+    Math.random = random
+    Reflect.deleteProperty(performance, 'now')
+  })
 
   /** Starts automatic sync on a node with `peerCount` peers that answer sessions, and records its events. */
   async function started({ platform, ...options }: StartOptions = {}, peerCount = 1) {
+    const clock = new FakeClock({ startMs: NOW_MS })
+    performance.now = clock.monotonicNow // The streams in memory need the real timers.
     const node = new MemoryNode('ours')
     const peers = Array.from({ length: peerCount }, (_, index) => new MemoryNode(`peer${index}`))
     for (const peer of peers) {
@@ -30,12 +34,11 @@ describe('automatic sync', () => {
       events.flatMap(({ type, detail }) => (type === 'sync:end' ? [detail.peerId] : []))
     const ours = await startSync(node, [], {
       automatic: true,
-      platform: { now: clock.now, ...platform },
+      platform: { now: clock.now, sleep: clock.sleep, ...platform },
       ...options
     })
     ours.sync.onEvent((event) => events.push(event))
-    await clock.pass(0)
-    return { ...ours, node, peers, events, ends }
+    return { ...ours, clock, node, peers, events, ends }
   }
 
   /**
@@ -47,7 +50,7 @@ describe('automatic sync', () => {
   async function askedBy(
     answers: readonly ('mismatch' | 'no-ranges' | undefined)[]
   ): Promise<number[]> {
-    const { peers } = await started()
+    const { clock, peers } = await started()
     let asked = 0
     peers[0]?.script(RECONCILIATION_PROTOCOL, async (frames) => {
       const answer = answers[asked++]
@@ -66,7 +69,7 @@ describe('automatic sync', () => {
   }
 
   it('syncs at once, then every five minutes [SY-3]', async () => {
-    const { ends, archive } = await started()
+    const { clock, ends, archive } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['peer0'])
     expect(await archive.count()).to.equal(1)
@@ -78,7 +81,7 @@ describe('automatic sync', () => {
   })
 
   it('compares the last hour without the newest 20 seconds [SY-3]', async () => {
-    const { events } = await started()
+    const { clock, events } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     const start = events.find(({ type }) => type === 'sync:start')
     expect(start)
@@ -90,7 +93,7 @@ describe('automatic sync', () => {
   })
 
   it('uses the configured interval and range', async () => {
-    const { events } = await started({ intervalMs: 7_000, rangeMs: 9_000, jitterMs: 0 })
+    const { clock, events } = await started({ intervalMs: 7_000, rangeMs: 9_000, jitterMs: 0 })
     await clock.untilTimerIn(7_000)
     const start = events.find(({ type }) => type === 'sync:start')
     expect(start)
@@ -102,10 +105,9 @@ describe('automatic sync', () => {
   })
 
   it('chooses peers at random', async () => {
-    // One value per peer and session; peers are tried in the order of these values.
-    const values = [0.5, 0.9, 0.1, 0.5, 0.1, 0.2, 0.5, 0.4, 0.8]
-    Math.random = () => 1 - (values.shift() ?? 1)
-    const { ends } = await started({}, 3)
+    const values = [0.4, 0.99, 0] // One for each session.
+    const { clock, ends } = await started({}, 3)
+    Math.random = () => values[ends().length] ?? 0
     for (let session = 1; session < 4; session++) {
       await clock.untilTimerIn(5 * MINUTE)
       expect(ends()).to.have.lengthOf(session)
@@ -115,7 +117,7 @@ describe('automatic sync', () => {
   })
 
   it('syncs at once with a peer that connects', async () => {
-    const { node, ends } = await started({}, 2)
+    const { clock, node, ends } = await started({}, 2)
     await clock.untilTimerIn(5 * MINUTE)
     const late = new MemoryNode('late')
     await startSync(late, makeMessages(1), { serve: true })
@@ -126,7 +128,7 @@ describe('automatic sync', () => {
   })
 
   it('waits without peers, and syncs when one connects', async () => {
-    const { node, events, ends } = await started({}, 0)
+    const { clock, node, events, ends } = await started({}, 0)
     await clock.untilTimerIn(5 * MINUTE)
     expect(events).to.have.nested.property('[0].detail.error.code', 'ERR_NO_USABLE_PEER')
     const peer = new MemoryNode('late')
@@ -151,7 +153,7 @@ describe('automatic sync', () => {
 
   it('tries another peer if one fails, and avoids that one for longer each time [SY-9]', async () => {
     Math.random = () => 0.99
-    const { node, ends } = await started()
+    const { clock, node, ends } = await started()
     const bad = new MemoryNode('bad')
     let asked = 0
     bad.script(RECONCILIATION_PROTOCOL, async () => {
@@ -195,11 +197,11 @@ describe('automatic sync', () => {
       }
     }
     const first = await started({ lockName: 'mine', platform: { locks } })
-    await clock.untilTimerIn(5 * MINUTE)
+    await first.clock.untilTimerIn(5 * MINUTE)
     const second = await started({ lockName: 'mine', platform: { locks } })
     expect(second.ends()).to.be.empty
     await first.sync.close()
-    await clock.untilTimerIn(5 * MINUTE)
+    await second.clock.untilTimerIn(5 * MINUTE)
     expect(second.ends()).to.deep.equal(['peer0'])
     expect(names).to.deep.equal(['mine', 'mine'])
   })
@@ -209,13 +211,13 @@ describe('automatic sync', () => {
       name: 'SecurityError'
     })
     const locks: SyncPlatform['locks'] = { request: () => Promise.reject(refusal) }
-    const { ends } = await started({ platform: { locks } })
+    const { clock, ends } = await started({ platform: { locks } })
     await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['peer0'])
   })
 
   it('prunes old messages from the index, not from the archive', async () => {
-    const { sync, archive } = await started()
+    const { clock, sync, archive } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     await archive.putMany(makeMessages(10, {}, 0))
     expect(sync.indexSize).to.equal(11)
@@ -226,7 +228,7 @@ describe('automatic sync', () => {
   })
 
   it('removes its listeners and handlers on close', async () => {
-    const { node, sync } = await started()
+    const { clock, node, sync } = await started()
     await clock.untilTimerIn(5 * MINUTE)
     await sync.close()
     expect([node.listenerCount, node.handlers.size]).to.deep.equal([0, 0])
