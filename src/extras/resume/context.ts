@@ -5,14 +5,13 @@ import { ClockSkew } from './clock-skew.ts'
 import { NetworkTime } from './network-time.ts'
 import type { ResumeParts, ResumeSettings } from './options.ts'
 import { NO_END, type Part, type Scope } from './scope.ts'
-import { StoreNodes } from './store-nodes.ts'
+import type { StoreNodes } from './store-nodes.ts'
 import { ArchiveUpdater } from './updater.ts'
 
 /** What all scopes of one archive share. */
 export interface Context extends ResumeParts {
   readonly archive: ResumeParts['archive'] & Partial<Pick<ChannelArchive, 'receipts' | 'lastSeq'>>
   readonly settings: ResumeSettings
-  readonly nodes: StoreNodes
   readonly time: NetworkTime
   readonly skew: ClockSkew
   readonly updater: ArchiveUpdater
@@ -22,8 +21,11 @@ export interface Context extends ResumeParts {
   readonly isFatal: (error: unknown) => boolean
 }
 
-/** A {@link Context} with a store client. */
-export type StoreContext = Context & { readonly store: NonNullable<Context['store']> }
+/** A {@link Context} with a store client, and the nodes of one group of topics. */
+export interface StoreContext extends Context {
+  readonly store: NonNullable<Context['store']>
+  readonly nodes: StoreNodes
+}
 
 export function createContext<Components extends ResumeParts>(
   components: Components,
@@ -34,7 +36,6 @@ export function createContext<Components extends ResumeParts>(
     ...components,
     ...hooks,
     settings,
-    nodes: new StoreNodes(components.node, settings),
     time: new NetworkTime(settings),
     skew: new ClockSkew(settings, 2 * settings.intervalMs),
     updater: new ArchiveUpdater(components.archive, settings.windowMs, hooks.onChange)

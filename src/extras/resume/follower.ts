@@ -56,7 +56,9 @@ export interface FollowerState extends ResumeState {
   readonly untried?: readonly TimeRange[] | undefined
 }
 
-export interface FollowerOptions extends ResumeOptions, Pick<ResumeSettings, 'onMisdated'> {
+export interface FollowerOptions
+  extends ResumeOptions,
+    Pick<ResumeSettings, 'onEphemeral' | 'onMisdated'> {
   /** Called after the state of some topics has changed. */
   readonly onChange: () => void
 }
@@ -104,9 +106,9 @@ interface Entry {
 /** Creates the {@link Follower} of an archive. The caller checks the arguments. */
 export function createFollower(
   components: ResumeParts & Pick<StoreContext, 'store'>,
-  { onChange, onMisdated, ...options }: FollowerOptions
+  { onChange, onEphemeral, onMisdated, ...options }: FollowerOptions
 ): Follower {
-  const settings = { ...withDefaults(options), onMisdated }
+  const settings = { ...withDefaults(options), onEphemeral, onMisdated }
   const context = createContext(components, settings, { onChange: refresh, isFatal: () => false })
   const entries = new Map<string, Entry>()
   const groups = new Set<RunningGroup>()

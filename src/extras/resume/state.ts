@@ -131,8 +131,8 @@ export class SharedState {
 }
 
 /** True if two states say the same. */
-export function isSame(a: ResumeState, b: ResumeState): boolean {
-  const toText = ({ error, ...state }: ResumeState): string =>
+export function isSame<State extends Pick<ResumeState, 'error'>>(a: State, b: State): boolean {
+  const toText = ({ error, ...state }: State): string =>
     JSON.stringify([error?.message, state], (_, value: unknown) =>
       typeof value === 'bigint' ? `${value}` : value
     )

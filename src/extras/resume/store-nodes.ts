@@ -17,6 +17,7 @@ import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
 import { hasErrorCode, type PeerFailure, TimeoutError } from '../../errors.ts'
 import { DOWN_MS, lagOf } from '../../store/merge/lag.ts'
 import { type Criteria, toSubQueries } from '../../store/model/criteria.ts'
+import type { Context } from './context.ts'
 import { RESUME_DEFAULTS, type ResumeParts, type ResumeSettings } from './options.ts'
 import { type Answers, Round, type Target, toRefusalOrOutage } from './round.ts'
 
@@ -88,18 +89,13 @@ export class StoreNodes {
   readonly #settings: ResumeSettings
   /** The nodes for which a whole history has waited in vain, until they answer again. */
   readonly #timedOut = new Set<string | undefined>()
-  #group: Group | undefined
+  readonly #group: Group
 
-  constructor(node: ResumeParts['node'], settings: ResumeSettings) {
+  /** Each group of topics has its own instance, since a node may forbid only some. */
+  constructor({ node, settings }: Pick<Context, 'node' | 'settings'>, group: Group) {
     this.#node = node
     this.#settings = settings
-  }
-
-  /** The same nodes for one group of topics, since a node may forbid only some. */
-  forGroup(group: Group): StoreNodes {
-    const nodes = new StoreNodes(this.#node, this.#settings)
-    nodes.#group = group
-    return nodes
+    this.#group = group
   }
 
   /**
@@ -277,7 +273,7 @@ export class StoreNodes {
       return undefined
     }
     // Once a node has stated its shards, the network is known.
-    const criteria = peers.some(({ shards }) => shards?.length) && this.#group?.sample()
+    const criteria = peers.some(({ shards }) => shards?.length) && this.#group.sample()
     const network = criteria && (await servicePeers?.network(signal))
     const served = (peer: ServicePeer): number =>
       criteria && network ? countServed(peer, toSubQueries(criteria, network), network) : 1
@@ -324,7 +320,7 @@ export class StoreNodes {
     } catch (error) {
       if (judge(error) === 'login') {
         this.refusals.set(peerId, { error: error as Error, untilMs: now() + REFUSAL_RETRY_MS })
-        this.#group?.onForbidden?.()
+        this.#group.onForbidden?.()
       }
       throw error
     } finally {

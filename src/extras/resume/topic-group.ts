@@ -8,10 +8,12 @@ import { compareOwed, compareUnsettled, repeatUnverified, settle, verify } from 
 import type { FollowedTopic } from './followed-topic.ts'
 import { catchUp, fillGaps, needsFilling, readOlder } from './reading.ts'
 import type { Scope } from './scope.ts'
-import { type NodeRequest, toPeerError } from './store-nodes.ts'
+import { type NodeRequest, StoreNodes, toPeerError } from './store-nodes.ts'
 
 /** Time before the work on older messages is retried after a node has failed. */
 const RETRY_MS = 60_000
+/** Time between two searches for late messages. */
+const SETTLE_MS = 1_800_000
 const MAX_SETTLE_RETRIES = 10
 /** logos-delivery syncs its store every five minutes. */
 const REPEAT_MS = 300_000
@@ -33,9 +35,9 @@ export class TopicGroup {
   #turn = 0
 
   /** @param onForbidden - called when a node forbids one of the topics */
-  constructor(context: StoreContext, onForbidden?: () => void) {
+  constructor(context: Omit<StoreContext, 'nodes'>, onForbidden?: () => void) {
     const sample = (): Scope | undefined => [...this.topics][0]?.scope
-    this.#context = { ...context, nodes: context.nodes.forGroup({ sample, onForbidden }) }
+    this.#context = { ...context, nodes: new StoreNodes(context, { sample, onForbidden }) }
     this.#background = toBackground(this.#context)
     this.#latest = new Pauses(context.settings)
     this.#older = new Pauses(context.settings)
@@ -164,14 +166,14 @@ export class TopicGroup {
   /** Fills gaps, asks nodes again that have failed, and settles ranges in which no message can still arrive late. */
   async #followOlder(signal: AbortSignal): Promise<never> {
     const context = this.#background
-    const { monotonicNow, settleMs } = context.settings
+    const { monotonicNow } = context.settings
     const tolerate = (error: unknown): false => this.#tolerate(error, signal)
     const settled = new WeakSet<Scope>()
     let { waking } = this.#older
     let settleAtMs = -Infinity
     let repeatAtMs = monotonicNow() + REPEAT_MS
     for (let retries = 0; ;) {
-      const isWoken = await this.#older.wait(Math.min(RETRY_MS, settleMs), waking, signal)
+      const isWoken = await this.#older.wait(RETRY_MS, waking, signal)
       waking = this.#older.waking
       const scopes = [...this.topics].filter(({ isBehind }) => !isBehind).map(({ scope }) => scope)
       for (const scope of scopes.filter(({ needsRecount }) => needsRecount && !isWoken)) {
@@ -194,7 +196,7 @@ export class TopicGroup {
         const attempt = retries < MAX_SETTLE_RETRIES ? 'again' : 'last'
         if ((await settle(context, due, attempt, signal).catch(tolerate)) || attempt === 'last') {
           due.forEach((scope) => settled.add(scope))
-          settleAtMs = isDue ? monotonicNow() + settleMs : settleAtMs
+          settleAtMs = isDue ? monotonicNow() + SETTLE_MS : settleAtMs
           retries = 0
         } else {
           retries += Number(!isWoken)

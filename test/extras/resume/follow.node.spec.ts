@@ -308,15 +308,12 @@ describe('Resume.follow', () => {
 
   it('passes on ephemeral messages, and does not store them', async () => {
     const seen: unknown[] = []
-    const resume = await follow(
-      { filter: filter.client },
-      { onEphemeral: () => seen.push('option') }
-    )
+    const resume = await follow({ filter: filter.client })
     resume.onEphemeral(({ payload }) => seen.push(new TextDecoder().decode(payload)))
     const sent = world.send(0, 'typing', undefined, [Infinity, Infinity])
     filter.push({ ...sent, message: { ...sent.message, ephemeral: true } })
     await pass(0)
-    expect(seen).to.deep.equal(['option', 'typing'])
+    expect(seen).to.deep.equal(['typing'])
     expect(await world.texts()).to.deep.equal([])
   })
 

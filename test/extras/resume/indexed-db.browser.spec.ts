@@ -34,8 +34,7 @@ describe('createResume with IndexedDB', () => {
     const tabs = await Promise.all(
       [0, 1].map(async () => {
         const archive = await databases.archive(name)
-        const { locks } = navigator
-        const options = world.options({ name, platform: { locks } })
+        const options = world.options({ name })
         const resume = createResume(world.components(archive), options)
         const controller = new AbortController()
         const started = new Promise((resolve) => resume.onStateChange(resolve))

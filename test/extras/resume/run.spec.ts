@@ -264,7 +264,6 @@ describe('Resume.run', () => {
       { clock: 5 as never },
       { overlapMs: -1 },
       { maxNodes: 0.5 },
-      { onEphemeral: true },
       { contentTopic: TOPIC }
     ]
     for (const options of wrong) {

@@ -89,8 +89,7 @@ class Tab {
           sleep: async (ms, inner) => {
             await nodes.time.sleep(ms, inner)
             await this.#step()
-          },
-          locks: undefined
+          }
         }
       }
     )

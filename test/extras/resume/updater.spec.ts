@@ -47,7 +47,8 @@ describe('ArchiveUpdater', () => {
       store: storeOf(messages.slice(0, 300))
     }
     const settings = toSettings(init, { windowMs: 1, clock: () => 2_000_000_000_000 })
-    const context = createContext(init, settings, { onChange: () => {}, isFatal: () => true })
+    const hooks = { onChange: () => {}, isFatal: () => true }
+    const context = createContext(init, settings, hooks) as StoreContext
     const scope = new Scope(undefined, undefined)
     const request = { signal, policy: {}, onAnswer() {} }
     await catchUp(context, [scope], request)

@@ -96,7 +96,6 @@ export class World {
         monotonicNow: () => this.time.nowMs - START_MS,
         random: () => 0,
         sleep: (ms, signal) => this.time.sleep(ms, signal),
-        locks: undefined,
         ...options.platform
       }
     }
