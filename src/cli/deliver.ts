@@ -1,7 +1,6 @@
 import { monotonicNow, wallNow } from '../base/lib/async/clock.ts'
-import { hasErrorCode } from '../errors.ts'
+import { isForbiddenSomewhere, isUnsupported } from '../base/lib/verdict.ts'
 import type { OutgoingMessage, PushResult } from '../light-push/index.ts'
-import { isRefusal, listCauses } from './failures.ts'
 
 /** What {@link deliver} needs to publish one payload. */
 export interface Delivery {
@@ -84,6 +83,5 @@ async function settle(
 
 /** Tells when a store that has failed will answer. */
 function toAnswer(error: unknown): 'later' | 'never' {
-  const isUnsupported = listCauses(error).some((cause) => hasErrorCode(cause, 'ERR_UNSUPPORTED'))
-  return isUnsupported || isRefusal(error) ? 'never' : 'later'
+  return isUnsupported(error) || isForbiddenSomewhere(error) ? 'never' : 'later'
 }
