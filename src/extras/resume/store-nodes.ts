@@ -83,8 +83,11 @@ interface Question {
 export class StoreNodes {
   /** The nodes that forbid these topics. They are not asked for a while. */
   readonly refusals = new Map<string | undefined, { error: Error; untilMs: number }>()
-  /** True if no later comparison will make up for a slow node, so that it gets its time even after another has answered. */
-  isLastChance = false
+  /**
+   * Set if no later comparison will make up for a slow node, so that it gets its time even after another has answered. It gets that time
+   * only once: this holds the failures of the nodes that have timed out.
+   */
+  lastChance: Map<Target, PeerFailure[]> | undefined
   readonly #node: ResumeParts['node']
   readonly #settings: ResumeSettings
   /** The nodes for which a whole history has waited in vain, until they answer again. */
@@ -186,6 +189,11 @@ export class StoreNodes {
   /** While somebody waits, gives up on a node that is dead, or that is silent after another one has answered. */
   async #askInRound(peer: Target, question: Question): Promise<void> {
     const { ask, waiting, round, signal, answered } = question
+    const timedOut = this.lastChance?.get(peer)
+    if (timedOut !== undefined) {
+      round.outcomes.set(peer, timedOut)
+      return
+    }
     const { isUrgent, needsFirst } = waiting
     const isNeeded = (): boolean =>
       !!peer && !!needsFirst?.() && round.mayBeFirst(peer) && this.#isOnlySlow(peer)
@@ -206,11 +214,15 @@ export class StoreNodes {
     try {
       await this.#ask(peer, ask, signal, { watch })
       round.outcomes.set(peer, 'answered')
-      if (!this.isLastChance) {
+      if (this.lastChance === undefined) {
         answered.resolve()
       }
     } catch (error) {
-      round.outcomes.set(peer, toFailures(peer?.peerId, toPeerError(error, signal)))
+      const failures = toFailures(peer?.peerId, toPeerError(error, signal))
+      round.outcomes.set(peer, failures)
+      if (failures.some((failure) => hasErrorCode(failure.error, 'ERR_TIMEOUT'))) {
+        this.lastChance?.set(peer, failures)
+      }
       if (isNeeded()) {
         this.#timedOut.add(peer?.peerId)
       }

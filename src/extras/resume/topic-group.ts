@@ -83,9 +83,15 @@ export class TopicGroup {
     const scopes = [...this.topics].map(({ scope }) => scope)
     await this.#catchUp(scopes, signal)
     await this.#fillGaps(scopes, signal)
-    nodes.isLastChance = true
-    await this.verify(signal).finally(() => (nodes.isLastChance = false))
-    await settle(this.#context, scopes, 'last', signal).catch((error) => toPeerError(error, signal))
+    nodes.lastChance = new Map()
+    try {
+      await this.verify(signal)
+      await settle(this.#context, scopes, 'last', signal).catch((error) =>
+        toPeerError(error, signal)
+      )
+    } finally {
+      nodes.lastChance = undefined
+    }
   }
 
   /** Fetches what any reachable node has now. Returns whether all nodes have answered. */

@@ -323,3 +323,22 @@ describe('Resume.loadOlder', () => {
     }
   })
 })
+
+describe('Resume.run beside a silent node', () => {
+  for (const silent of ['peer-0', 'peer-1']) {
+    it(`waits for ${silent} only once`, async () => {
+      const world = new World(2, 100)
+      const texts = sendMany(world, 200)
+      world.onRequest = (peerId) => (peerId === silent ? new Promise(() => {}) : undefined)
+      let isFinished = false
+      world.time.install()
+      const running = create(world)
+        .run()
+        .then(() => (isFinished = true))
+      await world.time.pass(15_000).finally(() => world.time.uninstall())
+      expect(isFinished).to.equal(true)
+      await running
+      expect(await world.texts()).to.deep.equal(texts)
+    })
+  }
+})
