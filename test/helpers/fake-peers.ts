@@ -89,9 +89,9 @@ export class FakePeers implements ServicePeers, ClientComponents {
   readonly connectionChanges = new Listeners<ConnectionChange>()
   readonly ownPushes = new Listeners<OwnPush>()
   readonly pushHost = {
+    connections: [],
     connectedPeers: [],
     open: async () => true,
-    offerStream() {},
     onConnectionChange: (listener) => this.connectionChanges.add(listener)
   } satisfies Partial<PushHost> as unknown as PushHost
   maxMessageBytes: number | undefined

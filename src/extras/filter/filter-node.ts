@@ -14,6 +14,7 @@ import {
   type FilterRequestType
 } from '../../base/wire/filter.ts'
 import { RemoteStatusError } from '../../errors.ts'
+import { offerStream } from './offer-stream.ts'
 import type { FilterProgress } from './options.ts'
 
 /** Time between pings, in milliseconds. Nodes forget a client after five minutes without a request. */
@@ -426,7 +427,7 @@ export class FilterNode {
       : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId: response.peerId })
     turn.end(statusCode === 429 ? refusal : undefined)
     if (isAccepted && (type === 'subscribe' || type === 'ping')) {
-      servicePeers.pushHost.offerStream(response.peerId)
+      offerStream(servicePeers.pushHost, response.peerId)
     }
     return refusal
   }
