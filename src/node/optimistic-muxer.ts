@@ -15,7 +15,6 @@ export interface OptimisticMuxerOptions {
   readonly muxer: StreamMuxer
   /** The encrypted connection below the muxer. */
   readonly secured: MessageStream
-  readonly protocols: PeerProtocols
   /** Called if the peer refuses a protocol that libp2p asked for. */
   readonly forget: (protocol: string) => void
   /** The current time in milliseconds. */
@@ -60,10 +59,6 @@ export class OptimisticMuxer implements OptimisticStreams {
     return !this.#isDisabled && this.#options.now() - this.#heardAtMs < MAX_SILENCE_MS
   }
 
-  sortProtocols(protocols: readonly string[]): string[] {
-    return this.#options.protocols.sort(protocols)
-  }
-
   async open(
     protocol: string,
     signal: AbortSignal,
@@ -94,22 +89,18 @@ export class OptimisticMuxer implements OptimisticStreams {
     signal: AbortSignal | undefined,
     onAgreed?: () => void
   ): Promise<{ readonly stream: Stream; readonly negotiation: Negotiation }> {
-    const { protocols, forget } = this.#options
     if (++this.#opened > MAX_FIRST_STREAMS) {
       await withSignals([signal], async () => await this.#heard)
     }
     const stream = await this.createStream()
     stream.protocol = protocol // tells libp2p that it is negotiated
     const negotiation = new Negotiation(stream, protocol, (error) => {
-      if (negotiation.state !== 'invalid') {
-        protocols.setSpoken(protocol, error === undefined)
-      }
       if (error === undefined) {
         onAgreed?.()
         return
       }
       if (onAgreed === undefined) {
-        forget(protocol)
+        this.#options.forget(protocol)
       }
       stream.abort(error)
       stream.send = () => {
@@ -129,33 +120,5 @@ function closeAfterReply(stream: Stream, negotiation: Negotiation): void {
       await withSignals([options?.signal], async () => await negotiation.ended)
     }
     await close(options)
-  }
-}
-
-/** The protocols that a peer is known to speak or to lack. */
-export class PeerProtocols {
-  #listed: ReadonlySet<string> | undefined
-  readonly #refused = new Set<string>()
-
-  /** Sets what the peer lists in identify. Replaces what was known before. */
-  setListed(protocols: readonly string[]): void {
-    this.#listed = new Set(protocols)
-    this.#refused.clear()
-  }
-
-  /** Records that the peer has accepted or refused a protocol. */
-  setSpoken(protocol: string, isSpoken: boolean): void {
-    if (isSpoken) {
-      this.#refused.delete(protocol)
-    } else {
-      this.#refused.add(protocol)
-    }
-  }
-
-  /** Moves protocols that the peer seems to lack to the end. They stay in the list, because the peer may have been updated. */
-  sort(protocols: readonly string[]): string[] {
-    const isLacking = (protocol: string): boolean =>
-      this.#refused.has(protocol) || this.#listed?.has(protocol) === false
-    return [...protocols].sort((a, b) => Number(isLacking(a)) - Number(isLacking(b)))
   }
 }

@@ -4,11 +4,7 @@ import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { MAX_SILENCE_MS } from '../../src/base/peers/transport/connection-hooks.ts'
 import { encodeNegotiation } from '../../src/node/multistream.ts'
-import {
-  MAX_FIRST_STREAMS,
-  OptimisticMuxer,
-  PeerProtocols
-} from '../../src/node/optimistic-muxer.ts'
+import { MAX_FIRST_STREAMS, OptimisticMuxer } from '../../src/node/optimistic-muxer.ts'
 import { caught } from './helpers/caught.ts'
 
 const PROTOCOL = '/waku-light/test/1.0.0'
@@ -45,7 +41,6 @@ describe('OptimisticMuxer', () => {
     const streams = new OptimisticMuxer({
       muxer,
       secured,
-      protocols: new PeerProtocols(),
       forget: (protocol) => forgotten.push(protocol),
       now: () => clock.now
     })
@@ -171,36 +166,5 @@ describe('OptimisticMuxer', () => {
     }
     expect(forgotten).to.deep.equal([PROTOCOL])
     expect(() => stream.send(Uint8Array.of(1))).to.throw(PROTOCOL)
-  })
-})
-
-const WANTED = ['/c', '/b', '/a']
-
-describe('PeerProtocols', () => {
-  it('keeps the order if nothing is known about the peer', () => {
-    expect(new PeerProtocols().sort(WANTED)).to.deep.equal(WANTED)
-  })
-
-  it('moves a refused protocol to the end until the peer accepts it', () => {
-    const protocols = new PeerProtocols()
-    protocols.setSpoken('/c', false)
-    expect(protocols.sort(WANTED)).to.deep.equal(['/b', '/a', '/c'])
-    protocols.setSpoken('/c', true)
-    expect(protocols.sort(WANTED)).to.deep.equal(WANTED)
-  })
-
-  it('does not prefer an older protocol that was accepted', () => {
-    const protocols = new PeerProtocols()
-    protocols.setSpoken('/a', true)
-    expect(protocols.sort(WANTED)).to.deep.equal(WANTED)
-  })
-
-  it('moves protocols that identify does not list to the end, whatever was refused before', () => {
-    const protocols = new PeerProtocols()
-    protocols.setSpoken('/b', false)
-    protocols.setListed(['/b', '/a', '/other'])
-    expect(protocols.sort(WANTED)).to.deep.equal(['/b', '/a', '/c'])
-    protocols.setSpoken('/b', false)
-    expect(protocols.sort(WANTED)).to.deep.equal(['/a', '/c', '/b'])
   })
 })

@@ -153,7 +153,11 @@ async function exchangeOptimistically(
     linkOf(connection).measureAnswer(sentAtMs)
     request.onDelivery?.('accepted')
   }
-  for (const protocol of optimistic.sortProtocols(request.protocols)) {
+  // Protocols that the node seems to lack go last. They stay in the list, because the node may have been updated.
+  const listed = request.listed?.()
+  const lacks = (one: string): number =>
+    Number(listed ? !listed.includes(one) : hooksOf(connection).passedOver.has(one))
+  for (const protocol of request.protocols.toSorted((a, b) => lacks(a) - lacks(b))) {
     const { stream, state } = await withTypedErrors(connection, [protocol], deadline.signal, () =>
       optimistic.open(protocol, deadline.signal, onAgreed)
     )
