@@ -427,7 +427,6 @@ describe('createLightNode', () => {
       ['pingIntervalMs', { serviceNodes: [], pingIntervalMs: 0 }],
       ['dialTimeoutMs', { serviceNodes: [], dialTimeoutMs: -1 }],
       ['metadataTimeoutMs', { serviceNodes: [], metadataTimeoutMs: Number.NaN }],
-      ['maxRequestsPerPeer', { serviceNodes: [], maxRequestsPerPeer: 0 }],
       ['privateKey', { serviceNodes: [], privateKey: new Uint8Array(5) }],
       ['clusterId', { serviceNodes: [], network: { shards: [0] } }]
     ]

@@ -4,7 +4,6 @@ import { expect } from 'chai'
 import type { NetworkConfig } from '../../../src/base/message/topics.ts'
 import { Cluster } from '../../../src/base/peers/cluster.ts'
 import { Peer } from '../../../src/base/peers/model/peer.ts'
-import { PEER_DEFAULTS } from '../../../src/base/peers/options.ts'
 import {
   encodeMetadata,
   METADATA_PROTOCOL,
@@ -69,9 +68,7 @@ describe('Cluster', () => {
   it('rejects a pending check when it is closed', async () => {
     const closing = new AbortController()
     const { connection } = connect(true)
-    const checked = caught(
-      createCluster(closing.signal).check(connection, new Peer(PEER_ID, PEER_DEFAULTS))
-    )
+    const checked = caught(createCluster(closing.signal).check(connection, new Peer(PEER_ID)))
     const reason = new Error('closed')
     closing.abort(reason)
     expect(await checked).to.equal(reason)
@@ -81,14 +78,14 @@ describe('Cluster', () => {
     const { signal } = new AbortController()
     const cluster = createCluster(signal, [], { clusterId: 0, shards: [0] })
     const { connection, aborts } = connect(false, { shards: [0] })
-    await cluster.check(connection, new Peer(PEER_ID, PEER_DEFAULTS))
+    await cluster.check(connection, new Peer(PEER_ID))
     expect(aborts).to.deep.equal([])
   })
 
   it('closes every connection to a node of another cluster, with one metadata request each and a single warning', async () => {
     const warnings: string[] = []
     const cluster = createCluster(new AbortController().signal, warnings)
-    const peer = new Peer(PEER_ID, PEER_DEFAULTS)
+    const peer = new Peer(PEER_ID)
     const connections = [connect(), connect()]
     const errors: Error[] = []
     for (const { connection } of [...connections, ...connections]) {

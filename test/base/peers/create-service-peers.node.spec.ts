@@ -10,6 +10,7 @@ import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { createServicePeers, LightPushClient, StoreClient } from 'waku-light'
 import { RemoteStatusError } from 'waku-light/errors'
 import type { ServicePeer } from 'waku-light/internal'
+import { MAX_REQUESTS } from '../../../src/base/peers/model/peer.ts'
 import { createPeer } from '../../helpers/fake-peers.ts'
 import { isLong } from '../../helpers/property.ts'
 import { caught, countedSignal } from '../../node/helpers/caught.ts'
@@ -119,7 +120,8 @@ describe('createServicePeers', () => {
         await echo(stream)
       }
     })
-    const node = await startLightNode([service.address], { maxRequestsPerPeer: 1 })
+    const node = await startLightNode([service.address])
+    const others = Array.from({ length: MAX_REQUESTS - 1 }, () => askEcho(node))
     const [running, waiting] = [new AbortController(), new AbortController()]
     const reason = new Error('mine')
     const first = Promise.withResolvers<void>()
@@ -138,6 +140,7 @@ describe('createServicePeers', () => {
     await reached.promise
     released.resolve()
     expect((await three).bytes).to.deep.equal(BODY)
+    await Promise.all(others)
   })
 
   it('opens a stream to a node that is not connected yet', async () => {
@@ -284,31 +287,28 @@ describe('createServicePeers', () => {
   })
 
   it('reports the queue of each node and service [RE-8]', async () => {
-    const held: (() => void)[] = []
+    const released = Promise.withResolvers<void>()
+    let held = 0
     const service = await startScriptedNode({
       echo: async (stream) => {
-        await new Promise<void>((resolve) => {
-          held.push(resolve)
-        })
+        held++
+        await released.promise
         await echo(stream)
       }
     })
     const other = '/waku-light/test/other/1.0.0'
     await service.libp2p.handle(other, echo)
-    const node = await startLightNode([service.address], { maxRequestsPerPeer: 2 })
+    const node = await startLightNode([service.address])
     const { peerId } = service
-    const echoes = Array.from({ length: 5 }, () => askEcho(node))
-    while (held.length < 2) {
+    const echoes = Array.from({ length: MAX_REQUESTS + 3 }, () => askEcho(node))
+    while (held < MAX_REQUESTS) {
       await new Promise((resolve) => setImmediate(resolve))
     }
-    expect(node.queues).to.deep.equal([{ peerId, service: ECHO_PROTOCOL, running: 2, waiting: 3 }])
+    expect(node.queues).to.deep.equal([
+      { peerId, service: ECHO_PROTOCOL, running: MAX_REQUESTS, waiting: 3 }
+    ])
     expect((await askEcho(node, { protocols: [other] })).protocol).to.equal(other)
-    for (let index = 0; index < 5; index++) {
-      while (held.length <= index) {
-        await new Promise((resolve) => setImmediate(resolve))
-      }
-      held[index]?.()
-    }
+    released.resolve()
     await Promise.all(echoes)
     expect(node.queues).to.deep.equal([])
   })

@@ -9,9 +9,8 @@ import { monotonicNow } from '../../lib/async/clock.ts'
 import { Deadline, delay, until } from '../../lib/async/deadline.ts'
 import { type AddressPolicy, isWebSocket } from '../model/addresses.ts'
 import type { FoundNode, Network, NodeSource } from '../model/network.ts'
-import { NodeCache } from '../model/node-cache.ts'
+import { NodeCache, type NodeStorage } from '../model/node-cache.ts'
 import { Peer, servicesOf, toPeers } from '../model/peer.ts'
-import type { PeerSettings } from '../options.ts'
 import { createOutageError } from '../outage.ts'
 import type { PeerList } from './peer-list.ts'
 
@@ -35,7 +34,7 @@ const IDLE_DELAY_MS = 2_000
 /** Dependencies of {@link Discovery}. */
 export interface DiscoveryInit {
   readonly network: Network
-  readonly settings: PeerSettings
+  readonly nodeStorage: NodeStorage | undefined
   readonly policy: AddressPolicy
   readonly peers: PeerList
   readonly logger: Logger
@@ -62,7 +61,7 @@ export class Discovery {
     this.#init = init
     this.#sources = init.network.discovery ?? []
     const names = this.#sources.map(({ name }) => name)
-    this.#cache = new NodeCache(`waku-light:${names.join()}`, init.settings.nodeStorage)
+    this.#cache = new NodeCache(`waku-light:${names.join()}`, init.nodeStorage)
     init.peers.onChange(() => this.#onChange())
   }
 
@@ -217,13 +216,9 @@ export class Discovery {
 
   /** Adds a node, unless it is known. One that could not be reached before is tried again. */
   #add(found: FoundNode, source: string): void {
-    const { network, settings, policy, peers } = this.#init
+    const { network, policy, peers } = this.#init
     const { clusterId } = network
-    const [peer = new Peer(found.peerId, settings)] = toPeers(
-      found.multiaddrs,
-      policy,
-      settings
-    ).peers
+    const [peer = new Peer(found.peerId)] = toPeers(found.multiaddrs, policy).peers
     if (found.error !== undefined) {
       peer.refusal = new UnsupportedError(found.error.message, { cause: found.error })
     } else if (found.multiaddrs.length === 0) {

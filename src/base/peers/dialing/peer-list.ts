@@ -3,7 +3,7 @@ import { ConnectionError, type PeerFailure } from '../../../errors.ts'
 import { holdsWithin, until, withDeadline } from '../../lib/async/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import type { ServiceAddress } from '../model/addresses.ts'
-import { Peer, type RequestLimits, type Service, servicesOf } from '../model/peer.ts'
+import { Peer, type Service, servicesOf } from '../model/peer.ts'
 import type { DialingLibp2p } from '../options.ts'
 import { createOutageError } from '../outage.ts'
 import type { KnownPeer, RequestQueue } from '../service-peers.ts'
@@ -104,11 +104,8 @@ export class PeerList {
   }
 
   /** Adds an address that the app has given, to its node if that is known. */
-  addAddress(
-    { multiaddr, peerId = multiaddr.toString() }: ServiceAddress,
-    limits: RequestLimits
-  ): Peer {
-    const peer = this.usable.find((known) => known.hasId(peerId)) ?? new Peer(peerId, limits)
+  addAddress({ multiaddr, peerId = multiaddr.toString() }: ServiceAddress): Peer {
+    const peer = this.usable.find((known) => known.hasId(peerId)) ?? new Peer(peerId)
     peer.source = undefined
     this.#list(peer)
     if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {

@@ -89,18 +89,16 @@ export class PeerScore {
   }
 }
 
-/** Limits of the requests to one node for one service. */
-export interface RequestLimits {
-  /** Requests at a time. */
-  readonly maxRequestsPerPeer: number
-  /** Further requests that may wait for their turn. */
-  readonly maxWaitingRequestsPerPeer: number
-}
+/** How many requests to one service of a node run at a time. A service node accepts about 200 streams. */
+export const MAX_REQUESTS = 32
+
+/** Further requests that may wait for their turn. */
+const MAX_WAITING_REQUESTS = 4096
 
 /** One service of one node: the queue of requests for it, and how well the node served them. */
 export class PeerService implements Work {
-  readonly pace: Pace
-  readonly silence: Silence
+  readonly pace = new Pace(MAX_REQUESTS, MAX_WAITING_REQUESTS)
+  readonly silence = new Silence(this.pace)
   readonly score = new PeerScore(monotonicNowWithSleep)
   health: ServiceHealth | undefined
   /** Of the latest request. */
@@ -108,11 +106,9 @@ export class PeerService implements Work {
   readonly #peer: Peer
   readonly #name: string
 
-  constructor(peer: Peer, name: string, limits: RequestLimits) {
+  constructor(peer: Peer, name: string) {
     this.#peer = peer
     this.#name = name
-    this.pace = new Pace(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
-    this.silence = new Silence(this.pace)
   }
 
   get peerId(): string {
@@ -238,13 +234,11 @@ export class Peer {
   /** The same, but kept when the connection ends. */
   lastProtocols: readonly string[] | undefined
   readonly #key: string
-  readonly #limits: RequestLimits
   #remoteId: string | undefined
 
   /** @param key - the peer id, or the address if that names none */
-  constructor(key: string, limits: RequestLimits) {
+  constructor(key: string) {
     this.#key = key
-    this.#limits = limits
   }
 
   /** The peer id, or the address as long as no peer id is known. */
@@ -301,7 +295,7 @@ export class Peer {
   /** Returns the service that the protocols belong to. */
   forService([protocol = '']: readonly string[]): PeerService {
     const name = serviceOf(protocol)
-    const service = this.services.get(name) ?? new PeerService(this, name, this.#limits)
+    const service = this.services.get(name) ?? new PeerService(this, name)
     this.services.set(name, service)
     return service
   }
@@ -333,13 +327,12 @@ export class Peer {
  */
 export function toPeers(
   serviceNodes: readonly string[],
-  policy: AddressPolicy,
-  limits: RequestLimits
+  policy: AddressPolicy
 ): { readonly peers: readonly Peer[]; readonly skipped: readonly PeerFailure[] } {
   const peers = new Map<string, Peer>()
   const skipped: PeerFailure[] = []
   const peerOf = (key: string): Peer => {
-    const peer = peers.get(key) ?? new Peer(key, limits)
+    const peer = peers.get(key) ?? new Peer(key)
     peers.set(key, peer)
     return peer
   }

@@ -3,7 +3,6 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
 import { Dialer, dialFirst, serializeDials } from '../../../../src/base/peers/dialing/dialer.ts'
 import { Peer } from '../../../../src/base/peers/model/peer.ts'
-import { PEER_DEFAULTS } from '../../../../src/base/peers/options.ts'
 import { hooksOf } from '../../../../src/base/peers/transport/connection-hooks.ts'
 import { useFakeClock } from '../../../helpers/fake-clock.ts'
 import { caught, countedSignal } from '../../../node/helpers/caught.ts'
@@ -67,7 +66,7 @@ describe('Dialer', () => {
       times.push(performance.now())
       throw new Error('refused')
     }
-    const peer = new Peer(PEER_ID, PEER_DEFAULTS)
+    const peer = new Peer(PEER_ID)
     peer.multiaddrs.push(ONE)
     return { dialer: new Dialer({ dial }, 10_000), peer, times }
   }
@@ -255,7 +254,7 @@ describe('Dialer, after a dial whose socket was opened early', () => {
       } as Connection
       hooksOf(made).headStartMs = headStartMs
       const dialer = new Dialer({ dial: () => clock.sleep(100).then(() => made) }, 10_000)
-      const peer = new Peer(PEER_ID, PEER_DEFAULTS)
+      const peer = new Peer(PEER_ID)
       peer.multiaddrs.push(ONE)
       await Promise.all([dialer.dial(peer, open), clock.pass(100)])
       await clock.pass(onTimeMs - 101)

@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { rank } from '../../../../src/base/peers/dialing/peer-list.ts'
 import { Peer, type PeerScore } from '../../../../src/base/peers/model/peer.ts'
-import { PEER_DEFAULTS } from '../../../../src/base/peers/options.ts'
 import { ConnectionError, RemoteStatusError } from '../../../../src/errors.ts'
 
 const BUSY = new RemoteStatusError({ statusCode: 429, statusDesc: '', requestId: '', peerId: '' })
@@ -9,7 +8,7 @@ const WANTED = ['/vac/waku/store-query/3.0.0']
 
 /** Creates a peer, and applies its history. */
 function peer(name: string, set: (peer: Peer) => void = () => undefined): Peer {
-  const made = new Peer(name, PEER_DEFAULTS)
+  const made = new Peer(name)
   set(made)
   return made
 }

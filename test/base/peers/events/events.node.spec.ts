@@ -287,7 +287,7 @@ describe('the events of a light node', () => {
 
   it('tell the time in the queue from the time at the node', async () => {
     const address = await startService({ authorize: () => sleep(30, true) })
-    const { node, push, requests } = await connect([address], 'mini', { maxRequestsPerPeer: 1 })
+    const { node, push, requests } = await connect([address], 'mini')
     await Promise.all(Array.from({ length: 30 }, () => push()))
     const all = requests('light-push')
     expect(all).to.have.length(30)

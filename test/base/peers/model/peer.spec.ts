@@ -1,6 +1,5 @@
 import { expect } from 'chai'
 import { PeerScore, serviceOf, servicesOf, toPeers } from '../../../../src/base/peers/model/peer.ts'
-import { PEER_DEFAULTS } from '../../../../src/base/peers/options.ts'
 
 const PEER_ID = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 const GOOD = `/dns4/a.example/tcp/443/wss/p2p/${PEER_ID}`
@@ -10,7 +9,7 @@ const POLICY = { secureContextOnly: false, allowPrivateAddresses: false }
 
 describe('toPeers', () => {
   it('throws if a node has no usable address, with the reason for the first one', () => {
-    const { peers, skipped } = toPeers([BAD, WORSE], POLICY, PEER_DEFAULTS)
+    const { peers, skipped } = toPeers([BAD, WORSE], POLICY)
     expect(peers.map(({ peerId, refusal }) => ({ peerId, refusal }))).to.deep.equal([
       { peerId: PEER_ID, refusal: skipped[0]?.error }
     ])
@@ -23,7 +22,7 @@ describe('toPeers', () => {
       [BAD, GOOD],
       [BAD, GOOD, WORSE]
     ]) {
-      const { peers, skipped } = toPeers(addresses, POLICY, PEER_DEFAULTS)
+      const { peers, skipped } = toPeers(addresses, POLICY)
       expect(peers).to.have.length(1)
       expect(peers[0]?.refusal).to.equal(undefined)
       expect(peers[0]?.multiaddrs.map(String)).to.deep.equal([GOOD])

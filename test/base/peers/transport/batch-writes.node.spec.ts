@@ -25,8 +25,7 @@ describe('batchWrites in a light node', () => {
     const service = await createServiceNode({ ...NETWORK, listen, standalone: true })
     const node = await createLightNode({
       network: NETWORK,
-      serviceNodes: service.multiaddrs,
-      maxRequestsPerPeer: 32
+      serviceNodes: service.multiaddrs
     })
     try {
       const client = new LightPushClient(node)
