@@ -1,4 +1,5 @@
 import type { MessageStream, Stream, StreamMuxer } from '@libp2p/interface'
+import { monotonicNowWithSleep as now } from '../base/lib/async/clock.ts'
 import { withSignals } from '../base/lib/async/deadline.ts'
 import {
   MAX_SILENCE_MS,
@@ -17,8 +18,6 @@ export interface OptimisticMuxerOptions {
   readonly secured: MessageStream
   /** Called if the peer refuses a protocol that libp2p asked for. */
   readonly forget: (protocol: string) => void
-  /** The current time in milliseconds. */
-  readonly now: () => number
 }
 
 /** Patches a muxer so that its outgoing streams do not wait for the negotiation, those of libp2p included. */
@@ -35,7 +34,7 @@ export class OptimisticMuxer implements OptimisticStreams {
   /** The muxer must already listen to the connection, because data only reaches the listeners that exist when it arrives. */
   constructor(options: OptimisticMuxerOptions) {
     this.#options = options
-    const { muxer, secured, now } = options
+    const { muxer, secured } = options
     this.createStream = muxer.createStream.bind(muxer)
     muxer.createStream = async ({ protocol, ...init } = {}) => {
       if (protocol === undefined || !this.isUsable) {
@@ -56,7 +55,7 @@ export class OptimisticMuxer implements OptimisticStreams {
   }
 
   get isUsable(): boolean {
-    return !this.#isDisabled && this.#options.now() - this.#heardAtMs < MAX_SILENCE_MS
+    return !this.#isDisabled && now() - this.#heardAtMs < MAX_SILENCE_MS
   }
 
   async open(

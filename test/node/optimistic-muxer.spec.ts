@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { MAX_SILENCE_MS } from '../../src/base/peers/transport/connection-hooks.ts'
 import { encodeNegotiation } from '../../src/node/multistream.ts'
 import { MAX_FIRST_STREAMS, OptimisticMuxer } from '../../src/node/optimistic-muxer.ts'
+import { restoreWallClock } from '../helpers/fake-clock.ts'
 import { caught } from './helpers/caught.ts'
 
 const PROTOCOL = '/waku-light/test/1.0.0'
@@ -12,6 +13,7 @@ const { signal } = new AbortController()
 
 describe('OptimisticMuxer', () => {
   const open: MultiaddrConnection[] = []
+  restoreWallClock()
 
   afterEach(() => {
     for (const connection of open.splice(0)) {
@@ -29,20 +31,17 @@ describe('OptimisticMuxer', () => {
     readonly theirs: MultiaddrConnection
     readonly forgotten: string[]
     readonly served: () => number
-    readonly clock: { now: number }
     readonly attach: () => void
   } {
     const [secured, theirs] = multiaddrConnectionPair({ capacity: 1000 })
     open.push(secured, theirs)
     const create = yamux({ enableKeepAlive: false })
     const muxer = create().createStreamMuxer(secured)
-    const clock = { now: 1_000_000 }
     const forgotten: string[] = []
     const streams = new OptimisticMuxer({
       muxer,
       secured,
-      forget: (protocol) => forgotten.push(protocol),
-      now: () => clock.now
+      forget: (protocol) => forgotten.push(protocol)
     })
     let served = 0
     const attach = (): void => {
@@ -56,13 +55,14 @@ describe('OptimisticMuxer', () => {
     if (!isSilent) {
       attach()
     }
-    return { streams, muxer, theirs, forgotten, served: () => served, clock, attach }
+    return { streams, muxer, theirs, forgotten, served: () => served, attach }
   }
 
   it('is not usable after a long silence until something is received', async () => {
-    const { streams, muxer, clock } = connect((stream) => stream.send(Uint8Array.of(1)))
+    const { streams, muxer } = connect((stream) => stream.send(Uint8Array.of(1)))
     expect(streams.isUsable).to.equal(true)
-    clock.now += MAX_SILENCE_MS
+    const { now } = Date
+    Date.now = () => now() + MAX_SILENCE_MS + 1_000 // like a sleep of the device
     expect(streams.isUsable).to.equal(false)
     const stream = await muxer.createStream({ protocol: PROTOCOL })
     expect(stream.protocol).to.equal('')

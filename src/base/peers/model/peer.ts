@@ -61,17 +61,12 @@ const MIN_SCORE = -8
 
 /** Recent reliability of a node, decaying with a half-life of one minute. */
 export class PeerScore {
-  readonly #now: () => number
   #value = 0
   #scoredAtMs = 0
 
-  constructor(now: () => number) {
-    this.#now = now
-  }
-
   /** 1 right after a success, below 0 after failures, 0 if nothing is known. */
   get value(): number {
-    const ageMs = Math.max(0, this.#now() - this.#scoredAtMs)
+    const ageMs = monotonicNowWithSleep() - this.#scoredAtMs
     return this.#value * 2 ** (-ageMs / HALF_LIFE_MS)
   }
 
@@ -85,7 +80,7 @@ export class PeerScore {
 
   #set(value: number): void {
     this.#value = value
-    this.#scoredAtMs = this.#now()
+    this.#scoredAtMs = monotonicNowWithSleep()
   }
 }
 
@@ -99,7 +94,7 @@ const MAX_WAITING_REQUESTS = 4096
 export class PeerService implements Work {
   readonly pace = new Pace(MAX_REQUESTS, MAX_WAITING_REQUESTS)
   readonly silence = new Silence(this.pace)
-  readonly score = new PeerScore(monotonicNowWithSleep)
+  readonly score = new PeerScore()
   health: ServiceHealth | undefined
   /** Of the latest request. */
   link: Link | undefined
@@ -219,7 +214,7 @@ export class Peer {
   /** The addresses that may be dialed, in the order given. */
   readonly multiaddrs: Multiaddr[] = []
   /** How reliably the node could be dialed. */
-  readonly dialScore = new PeerScore(monotonicNowWithSleep)
+  readonly dialScore = new PeerScore()
   readonly drops = new Drops()
   /** By name, see {@link serviceOf}. */
   readonly services = new Map<string, PeerService>()

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { PeerScore, serviceOf, servicesOf, toPeers } from '../../../../src/base/peers/model/peer.ts'
+import { useFakeClock } from '../../../helpers/fake-clock.ts'
 
 const PEER_ID = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 const GOOD = `/dns4/a.example/tcp/443/wss/p2p/${PEER_ID}`
@@ -51,15 +52,10 @@ describe('servicesOf', () => {
 const MINUTE_MS = 60_000
 
 describe('PeerScore', () => {
-  let nowMs = 0
-  const create = (): PeerScore => new PeerScore(() => nowMs)
-
-  beforeEach(() => {
-    nowMs = 1_700_000_000_000
-  })
+  const clock = useFakeClock()
 
   it('starts at 0, rises after a success and falls after a failure', () => {
-    const [unknown, good, bad] = [create(), create(), create()]
+    const [unknown, good, bad] = [new PeerScore(), new PeerScore(), new PeerScore()]
     good.succeeded()
     bad.failed()
     expect(unknown.value).to.equal(0)
@@ -67,18 +63,18 @@ describe('PeerScore', () => {
     expect(bad.value).to.be.below(0)
   })
 
-  it('halves every minute', () => {
-    const score = create()
+  it('halves every minute', async () => {
+    const score = new PeerScore()
     score.failed()
     const before = score.value
-    nowMs += MINUTE_MS
+    await clock.pass(MINUTE_MS)
     expect(score.value).to.equal(before / 2)
-    nowMs += 9 * MINUTE_MS
+    await clock.pass(9 * MINUTE_MS)
     expect(Math.abs(score.value)).to.be.below(0.01)
   })
 
   it('falls with each failure in a row down to a limit, and forgets them after a success', () => {
-    const score = create()
+    const score = new PeerScore()
     const values = Array.from({ length: 20 }, () => {
       score.failed()
       return score.value
@@ -92,9 +88,9 @@ describe('PeerScore', () => {
   })
 
   it('handles a clock that is set back [RE-9]', () => {
-    const score = create()
+    const score = new PeerScore()
     score.failed()
-    nowMs -= 1000 * MINUTE_MS
+    clock.nowMs -= 1000 * MINUTE_MS
     expect(score.value).to.equal(-2)
   })
 })
