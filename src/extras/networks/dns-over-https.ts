@@ -1,3 +1,4 @@
+import { concatBytes } from '@noble/hashes/utils.js'
 import { toString as toText } from 'uint8arrays/to-string'
 import { encodeText } from '../../base/lib/bytes.ts'
 import { unwrap } from '../../base/lib/input.ts'
@@ -63,13 +64,7 @@ async function readBody({ body }: Response): Promise<Uint8Array> {
       throw new LimitExceededError('the DNS response is too long', MAX_RESPONSE_BYTES)
     }
   }
-  const bytes = new Uint8Array(length)
-  let position = 0
-  for (const chunk of chunks) {
-    bytes.set(chunk, position)
-    position += chunk.length
-  }
-  return bytes
+  return concatBytes(...chunks)
 }
 
 /** Returns the TXT records of a response. */

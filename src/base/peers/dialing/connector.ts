@@ -6,7 +6,7 @@ import {
   UnsupportedError
 } from '../../../errors.ts'
 import { race, SharedTask } from '../../lib/async/concurrency.ts'
-import { type Deadline, until, withSignals } from '../../lib/async/deadline.ts'
+import { until, withSignals } from '../../lib/async/deadline.ts'
 import { isOffline, onOnline } from '../../lib/listeners.ts'
 import type { NetworkConfig } from '../../message/topics.ts'
 import type { Cluster } from '../cluster.ts'
@@ -39,7 +39,10 @@ export class Connector {
   readonly #dialer: Dialer
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
-  readonly #learning = new SharedTask((signal) => this.#learnNetwork(signal))
+  /** Asks the nodes for their cluster and shards; the first answer decides. */
+  readonly #learning = new SharedTask((signal) =>
+    firstOf(this.#peers.ranked(), (peer, inner) => this.#learn(peer, inner), signal)
+  )
   readonly #connecting = new SharedTask((signal) =>
     this.#firstOf((peer, inner) => this.connectTo(peer, inner), signal)
   )
@@ -53,23 +56,23 @@ export class Connector {
   }
 
   /** See {@link ServicePeers.network}. */
-  async network(deadline: Deadline): Promise<NetworkConfig> {
+  async network(signal: AbortSignal): Promise<NetworkConfig> {
     if (this.#peers.promising.length === 0) {
-      await this.#discovery?.withMore([], async () => undefined, deadline.signal)
+      await this.#discovery?.withMore([], async () => undefined, signal)
     }
     // A call that comes just after the app has added its first node must not join an attempt without any.
     if (this.#cluster.network === undefined && this.#peers.all.length === 0) {
       throw createOutageError([])
     }
-    return this.#cluster.network ?? (await this.#learning.join(deadline.signal))
+    return this.#cluster.network ?? (await this.#learning.join(signal))
   }
 
   /** See {@link ServicePeers.waitForConnection}. */
-  async waitForConnection(deadline: Deadline, protocols: readonly string[]): Promise<void> {
+  async waitForConnection(signal: AbortSignal, protocols: readonly string[]): Promise<void> {
     const hasChoice = (): boolean => this.#peers.usable.length > 1 || this.#discovery !== undefined
     while (!this.#isConnected && (hasChoice() || isOffline())) {
       try {
-        await this.#connecting.join(deadline.signal)
+        await this.#connecting.join(signal)
         break
       } catch (error) {
         if (!hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
@@ -79,12 +82,12 @@ export class Connector {
       if (!isOffline() || (this.#discovery === undefined && this.#peers.refusals !== undefined)) {
         return
       }
-      await this.#untilOnline(deadline.signal)
+      await this.#untilOnline(signal)
     }
     const [service] = this.#discovery === undefined ? [] : servicesOf(protocols)
-    if (service !== undefined && !(await this.#peers.mayOffer(protocols, deadline.signal))) {
+    if (service !== undefined && !(await this.#peers.mayOffer(protocols, signal))) {
       // If there is none, the caller's requests say why.
-      await this.findService(service, deadline.signal).catch(() => deadline.throwIfAborted())
+      await this.findService(service, signal).catch(() => signal.throwIfAborted())
     }
   }
 
@@ -197,11 +200,6 @@ export class Connector {
       const errors = (reason as AggregateError).errors as NoUsablePeerError[]
       throw createOutageError(errors.flatMap(({ failures }) => failures).slice(-MAX_FAILURES))
     }
-  }
-
-  /** Asks the nodes for their cluster and shards; the first answer decides. */
-  async #learnNetwork(signal: AbortSignal): Promise<NetworkConfig> {
-    return await firstOf(this.#peers.ranked(), (peer, inner) => this.#learn(peer, inner), signal)
   }
 
   /** Asks once more if the connection ends, as other requests do. Only the second end tells a refusal from a broken link. */

@@ -104,13 +104,11 @@ export class PeerList {
   }
 
   /** Adds an address that the app has given, to its node if that is known. */
-  addAddress({ multiaddr, peerId = multiaddr.toString() }: ServiceAddress): Peer {
+  addAddress({ multiaddr, peerId = multiaddr.toString() }: ServiceAddress, given: string): Peer {
     const peer = this.usable.find((known) => known.hasId(peerId)) ?? new Peer(peerId)
     peer.source = undefined
     this.#list(peer)
-    if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {
-      peer.multiaddrs.push(multiaddr)
-    }
+    peer.addAddress(multiaddr, given)
     if (!this.#peers.includes(peer)) {
       this.add(peer)
     }

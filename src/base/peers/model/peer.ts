@@ -260,6 +260,13 @@ export class Peer {
     return entries.length > 0 ? Object.fromEntries(entries) : undefined
   }
 
+  addAddress(multiaddr: Multiaddr, given: string): void {
+    this.givenAddress ??= given
+    if (!this.multiaddrs.some((known) => known.equals(multiaddr))) {
+      this.multiaddrs.push(multiaddr)
+    }
+  }
+
   /** Returns an error of the node, and one for each address that was skipped. */
   toFailures(error: Error): PeerFailure[] {
     const errors = new Set([error, ...this.skipped])
@@ -336,10 +343,7 @@ export function toPeers(
       const { multiaddr, peerId } = parseServiceAddress(address, policy, 'serviceNodes')
       const peer = peerOf(peerId ?? multiaddr.toString())
       peer.refusal = undefined
-      peer.givenAddress ??= address
-      if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {
-        peer.multiaddrs.push(multiaddr)
-      }
+      peer.addAddress(multiaddr, address)
     } catch (error) {
       if (!hasErrorCode(error, 'ERR_ADDRESS')) {
         throw error
