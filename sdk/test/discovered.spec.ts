@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { nodeSource } from 'waku-light/networks'
 import { createLightNode, HealthStatus, setDefaultBootstrap } from 'waku-light-sdk'
 import { serviceNodes } from '../../test/browser/service-nodes.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
@@ -12,7 +13,9 @@ describe('waku-light-sdk in a network that lists its nodes', () => {
         peerId: multiaddrs[0]!.split('/p2p/')[1]!
       }))
     }
-    setDefaultBootstrap({ network: { clusterId, shards, discovery: [{ name: 'local', find }] } })
+    setDefaultBootstrap({
+      network: { clusterId, shards, discovery: [nodeSource({ name: 'local', find })] }
+    })
     const node = await createLightNode({
       defaultBootstrap: true,
       discovery: { dns: false, peerCache: false }

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { nodeSource } from 'waku-light/networks'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import type { NodeSource } from '../../src/base/peers/model/network.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../src/base/wire/index.ts'
@@ -39,7 +40,7 @@ describe('a light node, at models of logos-delivery', () => {
       }
     }
     const nodeStorage = { getItem: () => JSON.stringify(cached), setItem: ignore }
-    return { network: { ...network, discovery: [source] }, nodeStorage, discover: true }
+    return { network: { ...network, discovery: [nodeSource(source)] }, nodeStorage, discover: true }
   }
 
   afterEach(async () => {

@@ -8,7 +8,7 @@ import { expect } from 'chai'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { createServicePeers, LightPushClient, StoreClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
-import { dnsList, type FoundNode, type NodeSource } from 'waku-light/networks'
+import { dnsList, type FoundNode, nodeSource } from 'waku-light/networks'
 import type { LightNode, LightNodeOptions } from 'waku-light/node'
 import { createServiceNode } from 'waku-light-service-node'
 import { SimulatedTime } from '../../service-node/test/helpers/simulated-time.ts'
@@ -180,8 +180,8 @@ describe('TCP', () => {
 
   it('joins the entries of lists that name one node by TCP and by websocket', async () => {
     const { peerId, plain, ws } = await startService()
-    const discovery = [plain, ws].map(
-      (address): NodeSource => ({
+    const discovery = [plain, ws].map((address) =>
+      nodeSource({
         name: address,
         async *find() {
           yield { peerId, multiaddrs: [address] }
@@ -208,7 +208,7 @@ describe('TCP', () => {
           async function* find() {
             yield* nodes
           }
-          return { ...network, discovery: [{ name: 'list', find }] }
+          return { ...network, discovery: [nodeSource({ name: 'list', find })] }
         }
         const cached = JSON.stringify([{ peerId, multiaddrs, answeredAtMs: Date.now() }])
         for (const options of [

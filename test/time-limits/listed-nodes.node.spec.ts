@@ -3,6 +3,7 @@ import { openChannel, text } from 'waku-light/channel'
 import { hasErrorCode } from 'waku-light/errors'
 import { LightPushClient } from 'waku-light/light-push'
 import { toHex } from 'waku-light/message'
+import { nodeSource } from 'waku-light/networks'
 import type { LightNodeOptions } from 'waku-light/node'
 import {
   createFeed,
@@ -260,7 +261,7 @@ describe('several listed nodes, in a simulation', () => {
       async function* find() {
         yield { peerId: setting.peerId(1), multiaddrs: setting.addresses.slice(1) }
       }
-      const network = { ...NETWORK, discovery: [{ name: 'list', find }] }
+      const network = { ...NETWORK, discovery: [nodeSource({ name: 'list', find })] }
       const { world, node, store, run, requestsTo } = await start([newest(30), ALL], {
         network,
         serviceNodes: [],

@@ -14,6 +14,7 @@ import {
 } from '../../errors.ts'
 import { dnsOverHttps, type TxtResolver } from './dns-over-https.ts'
 import { decodeNodeRecord, isSignedBy } from './node-record.ts'
+import { nodeSource } from './node-source.ts'
 
 /** Public resolvers that allow requests from web pages, in order of preference. */
 const PUBLIC_RESOLVERS = ['https://cloudflare-dns.com/dns-query', 'https://dns.google/dns-query']
@@ -61,10 +62,10 @@ export function dnsList(url: string, { resolvers }: DnsListOptions = {}): NodeSo
     throw new InvalidArgumentError('url', 'must have the form enrtree://{public key}@{domain}')
   }
   const chosen = resolvers?.slice()
-  return {
+  return nodeSource({
     name,
     find: (signal) => findNodes(root, chosen ?? PUBLIC_RESOLVERS.map(dnsOverHttps), signal)
-  }
+  })
 }
 
 /** An entry of a tree. */

@@ -14,3 +14,4 @@ export {
   STATUS_STAGING,
   WAKU_NETWORK
 } from './networks.ts'
+export { nodeSource } from './node-source.ts'

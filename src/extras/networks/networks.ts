@@ -1,6 +1,7 @@
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../../base/message/message.ts'
 import type { Network, NodeSource } from '../../base/peers/model/network.ts'
 import { dnsList } from './dns-list.ts'
+import { nodeSource } from './node-source.ts'
 
 // These values come from the networks' own documents and software, as of December 2026. This package has never been tested on a
 // public network.
@@ -122,6 +123,6 @@ export const RAILGUN: Network = {
     /* @__PURE__ */ dnsList(
       'enrtree://APMYHUVNQWHJNPI5L2KQ765EMCKUAMRWPUH3U2QIKPK6XEV3OW442@discovery.rootedinprivacy.com'
     ),
-    RAILGUN_WEBSOCKET_NODES
+    /* @__PURE__ */ nodeSource(RAILGUN_WEBSOCKET_NODES)
   ]
 }

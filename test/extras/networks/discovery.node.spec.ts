@@ -7,7 +7,8 @@ import {
   dnsOverHttps,
   type FoundNode,
   type Network,
-  type NodeSource
+  type NodeSource,
+  nodeSource
 } from 'waku-light/networks'
 import { createLightNode, type LightNode, type LightNodeOptions } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
@@ -132,7 +133,7 @@ describe('discovery', () => {
       }
       yield* []
     }
-    const network = { clusterId: 66, shards: [0], discovery: [{ name: 'list', find }] }
+    const network = { clusterId: 66, shards: [0], discovery: [nodeSource({ name: 'list', find })] }
     const light = await start({ network, logger })
     await waitFor('the searches', () => {
       light.reconnect()
@@ -219,7 +220,7 @@ describe('discovery', () => {
           yield* nodes
         }
       }
-      const light = await start({ network: { ...CLUSTER, discovery: [source] } })
+      const light = await start({ network: { ...CLUSTER, discovery: [nodeSource(source)] } })
       await light.ready('light-push')
       expect(await light.ready('store')).to.deep.include({ peerId: nodes.at(-1)?.peerId })
     })
@@ -239,7 +240,7 @@ describe('discovery', () => {
           ended.resolve()
         }
       }
-      const network = { ...CLUSTER, discovery: [source] }
+      const network = { ...CLUSTER, discovery: [nodeSource(source)] }
       running.push(await start({ network, dialTimeoutMs: 300 }))
       await ended.promise
       expect(untried).to.have.length.of.at.least(8)

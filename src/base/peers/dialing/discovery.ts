@@ -31,6 +31,11 @@ const IDLE_SEARCH_INTERVAL_MS = 600_000
 /** Delays the search for a second node, so that it does not slow down the first requests. In milliseconds. */
 const IDLE_DELAY_MS = 2_000
 
+/** A source from `waku-light/networks`. It brings the class, so that other apps don't bundle that. */
+export interface BundledSource extends NodeSource {
+  readonly Discovery: typeof Discovery
+}
+
 /** Dependencies of {@link Discovery}. */
 export interface DiscoveryInit {
   readonly network: Network

@@ -18,7 +18,7 @@ export type Network = NetworkConfig & {
   readonly discovery?: readonly NodeSource[] | undefined
 }
 
-/** A source for discovering service nodes. */
+/** A source for discovering service nodes. Create your own with {@link nodeSource}. */
 export interface NodeSource {
   /** The name of the source, such as its URL. It is shown in {@link LightNode.peers}. */
   readonly name: string
