@@ -51,6 +51,7 @@ export function createTransports(
   tls: { readonly cert: string; readonly key: string } | undefined
 ): TransportFactory[] {
   const listening = webSockets({
+    inboundHandshakeTimeout: 0, // see patchListener
     https: tls && { ...tls },
     maxBufferedAmount: MAX_UNSENT_BYTES,
     bufferedAmountPollInterval: UNSENT_POLL_MS
@@ -126,13 +127,13 @@ function patchWebSocket(connection: WebSocketConnection): Socket {
 }
 
 /**
- * Patches the listener of @libp2p/websockets (10.1.28). It ignores a connection before its first byte, so a silent one would stay
- * open forever and block closing.
+ * Patches the listener of @libp2p/websockets (10.1.31), so that our limits apply. Its own timeout would start again at each step of a
+ * handshake.
  */
 function patchListener(listener: WebSocketListener, limits: ConnectionLimits): Listener {
   listener.wsServer.options.maxPayload = MAX_HANDSHAKE_BYTES
   /** Connections that are not websockets yet, by {@link toKey}, because TLS wraps the socket. */
-  const sockets = new Map<string, Socket>()
+  const sockets = new Set<string>()
   listener.server.on('connection', (socket: Socket) => {
     const key = toKey(socket)
     const timer = setTimeout(() => {
@@ -141,7 +142,7 @@ function patchListener(listener: WebSocketListener, limits: ConnectionLimits): L
         socket.destroy()
       }
     }, limits.handshakeTimeoutMs)
-    sockets.set(key, socket)
+    sockets.add(key)
     socket.once('close', () => {
       clearTimeout(timer)
       sockets.delete(key)
@@ -161,14 +162,6 @@ function patchListener(listener: WebSocketListener, limits: ConnectionLimits): L
     }
     Object.defineProperty(socket, 'remoteAddress', { value: client }) // libp2p reads the client's address from here.
     onUpgrade(request, socket, head)
-  }
-  const close = listener.close.bind(listener)
-  listener.close = async () => {
-    const closing = close()
-    for (const socket of sockets.values()) {
-      socket.destroy()
-    }
-    await closing
   }
   return listener
 }

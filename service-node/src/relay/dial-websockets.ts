@@ -17,8 +17,8 @@ interface WithConnect extends Transport {
 const CLOSING_MS = 3_000
 
 /**
- * Makes the websocket transport open the URL that a client would open. The original (10.1.28) refuses an address with a path, and
- * leaves the socket open if a dial is aborted. Other transports stay as they are.
+ * Makes the websocket transport open the URL that a client would open. The original (10.1.31) refuses an address with a path.
+ * Other transports stay as they are.
  */
 export function dialLikeClients<Components>(
   create: (components: Components) => Transport
