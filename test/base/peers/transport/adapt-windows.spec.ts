@@ -3,6 +3,8 @@ import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { adaptWindows } from '../../../../src/base/peers/transport/adapters.ts'
+import { setWindow, type YamuxStream } from '../../../../src/base/peers/transport/receive-window.ts'
+import { waitFor } from '../../../helpers/wait-for.ts'
 
 /** The type of a yamux frame. */
 const WINDOW_UPDATE = 1
@@ -87,5 +89,36 @@ describe('adaptWindows', () => {
     stream.send(Uint8Array.of(1))
     await promise
     expect(updates).to.be.within(3, size / (64 * 1024))
+  })
+
+  describe('with a window of 2 MiB', () => {
+    const WINDOW = 2 * 1024 * 1024
+
+    /** Returns how much of the window the peer lacks after it has sent 400 kB. */
+    async function receive(widen: (stream: YamuxStream) => void): Promise<number> {
+      const { muxer } = connect((stream) =>
+        stream.addEventListener('message', () => stream.send(new Uint8Array(400_000)))
+      )
+      const stream = (await muxer.createStream()) as YamuxStream
+      let received = 0
+      stream.addEventListener('message', ({ data }) => (received += data.byteLength))
+      await Promise.resolve()
+      widen(stream)
+      stream.send(Uint8Array.of(1))
+      await waitFor('the bytes', () => received === 400_000)
+      return WINDOW - stream.recvWindowCapacity
+    }
+
+    it('sends no update for less than a quarter of it', async () => {
+      const lacking = await receive((stream) => {
+        stream.recvWindow = WINDOW
+        stream.sendWindowUpdate()
+      })
+      expect(lacking).to.equal(400_000)
+    })
+
+    it('keeps nearly all of it open for a burst of live messages', async () => {
+      expect(await receive((stream) => setWindow(stream, 'wide'))).to.be.below(64 * 1024)
+    })
   })
 })
