@@ -55,6 +55,18 @@ const TABLES = {
       tenthPage: 'the tenth page (ms)'
     }
   },
+  rooms: {
+    shows: ({ messages, nodes }) => messages === 10_000 && nodes === 2,
+    columns: {
+      task: '',
+      ms: 'time (ms)',
+      releaseMs: 'in 0.8.0',
+      kB: 'data (kB)',
+      releaseKB: 'in 0.8.0',
+      cpuMs: 'CPU (ms)',
+      releaseCpuMs: 'in 0.8.0'
+    }
+  },
   core: {
     columns: {
       task: '',

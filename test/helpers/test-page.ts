@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BuildOptions, build } from 'esbuild'
 
@@ -24,6 +25,11 @@ export function serveTestPage(...modules: readonly (string | URL)[]): Promise<Te
 /** Like {@link serveTestPage}, but bundles the built packages as an app does, so with the files that they have for browsers. */
 export function serveBuiltPage(...modules: readonly (string | URL)[]): Promise<TestPage> {
   return servePage(modules, { tsconfigRaw: {} })
+}
+
+/** Like {@link serveBuiltPage}, but for the source of a module that imports the packages of a folder, in their production builds. */
+export function serveAppPage(contents: string, folder: string): Promise<TestPage> {
+  return servePage([], { tsconfigRaw: {}, stdin: { contents, resolveDir: resolve(folder) } })
 }
 
 /** Like {@link serveBuiltPage}, but with a Content Security Policy that forbids `eval`. */
