@@ -67,8 +67,8 @@ export interface UploadOptions extends TransferOptions {
  * @throws an {@link InvalidArgumentError} if the file is modified or deleted during the upload
  * @throws an {@link UnsupportedError} if the page is served over plain HTTP (except from
  * localhost), or if none of the service nodes is a store node
- * @throws a {@link NotStoredError} if service nodes accept the parts but don't store them, which
- * happens when the device's clock is wrong
+ * @throws a {@link NotStoredError} if service nodes accept the parts but don't store them, as
+ * logos-delivery does when the device's clock is wrong
  * @throws a {@link TimeoutError} if the service nodes remain busy or unreachable. Its `cause` has
  * the details.
  * @throws a service node's error, such as a {@link RemoteStatusError} with status 403, if all
