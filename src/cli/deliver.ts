@@ -1,6 +1,7 @@
 import { monotonicNow, wallNow } from '../base/lib/async/clock.ts'
-import { isForbiddenSomewhere, isUnsupported } from '../base/lib/verdict.ts'
+import { hasErrorCode } from '../errors.ts'
 import type { OutgoingMessage, PushResult } from '../light-push/index.ts'
+import { isRefusal, listCauses } from './failures.ts'
 
 /** What {@link deliver} needs to publish one payload. */
 export interface Delivery {
@@ -83,5 +84,6 @@ async function settle(
 
 /** Tells when a store that has failed will answer. */
 function toAnswer(error: unknown): 'later' | 'never' {
-  return isUnsupported(error) || isForbiddenSomewhere(error) ? 'never' : 'later'
+  const isUnsupported = listCauses(error).some((cause) => hasErrorCode(cause, 'ERR_UNSUPPORTED'))
+  return isUnsupported || isRefusal(error) ? 'never' : 'later'
 }

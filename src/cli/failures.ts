@@ -35,6 +35,13 @@ export function listCauses(error: unknown): unknown[] {
   return [error, ...inner.flatMap(listCauses)]
 }
 
+/** True if a restricted node has refused. Such a node is not broken, and asking again does not help. */
+export function isRefusal(error: unknown): boolean {
+  return listCauses(error).some(
+    (cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS') && cause.statusCode === 403
+  )
+}
+
 /** True if an error's message already says which address could not be reached. */
 export function namesNode(error: Error): boolean {
   return hasErrorCode(error, 'ERR_NO_USABLE_PEER')

@@ -1,5 +1,4 @@
 import { wallNow } from '../base/lib/async/clock.ts'
-import { isForbiddenSomewhere } from '../base/lib/verdict.ts'
 import { toHex } from '../base/message/index.ts'
 import {
   type MessagePage,
@@ -12,7 +11,7 @@ import {
 } from '../store/index.ts'
 import { withConnection } from './connect.ts'
 import type { Context } from './context.ts'
-import { describeError, EXIT, namesNode, OutputClosed, UsageError } from './failures.ts'
+import { describeError, EXIT, isRefusal, namesNode, OutputClosed, UsageError } from './failures.ts'
 import { assertAtMostOne, type CommandLine, readInteger } from './flags.ts'
 import { readCipher } from './keys.ts'
 import { Printer, weigh } from './printer.ts'
@@ -76,7 +75,7 @@ export async function history(context: Context): Promise<number> {
       const advice =
         newest !== undefined
           ? `. Continue with --since ${newest} (messages with exactly that timestamp will be repeated)`
-          : isForbiddenSomewhere(error) && contentTopics.length === 0
+          : isRefusal(error) && contentTopics.length === 0
             ? '. Try specifying a content topic'
             : ''
       throw new Error(

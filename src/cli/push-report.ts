@@ -1,5 +1,4 @@
 import { toHex } from '../base/message/index.ts'
-import { hooksOf, OUR_NODE } from '../base/peers/transport/connection-hooks.ts'
 import type { PushResult } from '../light-push/index.ts'
 import type { LightNode } from '../node/index.ts'
 import type { Context } from './context.ts'
@@ -11,11 +10,14 @@ export interface PushReport extends PushResult {
   readonly problem?: string | undefined
 }
 
+/** How our service node identifies itself. */
+const OUR_AGENT = 'waku-light-service-node'
+
 /** Replaces the library's hint, which names an option that the command does not have. */
 const NEEDS_PROOF = 'this network requires a rate limit proof, which this command cannot generate'
 
 /** Adds the problem to a result. Needs the light node while it is still connected. */
-export function explainPush(node: LightNode, result: PushResult): PushReport {
+export async function explainPush(node: LightNode, result: PushResult): Promise<PushReport> {
   const { status, attempts, hint } = result
   const error: unknown = result.error
   if (status === 'published') {
@@ -27,7 +29,7 @@ export function explainPush(node: LightNode, result: PushResult): PushReport {
   }
   const advice =
     last?.reason === 'not-relayed'
-      ? adviseOnRelay(isOurNode(node, last.peerId))
+      ? adviseOnRelay(await isOurNode(node, last.peerId))
       : hint && NEEDS_PROOF
   const reason: unknown =
     error ?? last?.error ?? last?.statusDesc ?? last?.reason ?? 'no node was contacted'
@@ -40,10 +42,13 @@ function adviseOnRelay(isOurs: boolean): string {
     : 'the node either has no relay peer on this shard or has already seen the message; connect the node to a relay peer or use another node'
 }
 
-function isOurNode({ streamHost }: LightNode, peerId: string): boolean {
-  return streamHost
+async function isOurNode({ streamHost }: LightNode, peerId: string): Promise<boolean> {
+  const connection = streamHost
     .getConnections()
-    .some((one) => one.remotePeer.toString() === peerId && hooksOf(one).agentVersion === OUR_NODE)
+    .find(({ remotePeer }) => remotePeer.toString() === peerId)
+  const peer =
+    connection && (await streamHost.peerStore.get(connection.remotePeer).catch(() => undefined))
+  return new TextDecoder().decode(peer?.metadata.get('AgentVersion')).startsWith(OUR_AGENT)
 }
 
 /**

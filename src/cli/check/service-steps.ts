@@ -1,12 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { delay } from '../../base/lib/async/deadline.ts'
-import { isForbiddenSomewhere } from '../../base/lib/verdict.ts'
 import { hasErrorCode } from '../../errors.ts'
 import { FilterClient } from '../../extras/filter/index.ts'
 import { LightPushClient, type PushOutcome, type PushResult } from '../../light-push/index.ts'
 import type { LightNode } from '../../node/index.ts'
 import { StoreClient, type StoredMessage } from '../../store/index.ts'
-import { describeError, listCauses } from '../failures.ts'
+import { describeError, isRefusal, listCauses } from '../failures.ts'
 import { explainPush } from '../push-report.ts'
 import type { Offer } from './node-steps.ts'
 import { Fault, type Finding, STEP_MS, type Steps } from './steps.ts'
@@ -33,7 +32,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
   const isOurs = (message: StoredMessage): boolean => payload.equals(message.payload)
   const advice = adviseOnRestriction(check)
   const orRefused = (error: unknown): Finding => {
-    if (!isForbiddenSomewhere(error)) {
+    if (!isRefusal(error)) {
       const answer = listCauses(error).find((cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS'))
       throw answer ? new Fault(describeError(answer), adviseOnStatus(answer)) : error
     }
@@ -67,7 +66,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       { contentTopic, payload },
       { pubsubTopic, signal, retry: false }
     )
-    const { problem = '' } = explainPush(node, result)
+    const { problem = '' } = await explainPush(node, result)
     if (result.attempts.at(-1)?.statusCode === 403) {
       return { status: 'refused', detail: problem, advice }
     }
