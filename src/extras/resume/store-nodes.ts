@@ -17,7 +17,6 @@ import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
 import { hasErrorCode, type PeerFailure, TimeoutError } from '../../errors.ts'
 import { DOWN_MS, lagOf } from '../../store/merge/lag.ts'
 import { type Criteria, toSubQueries } from '../../store/model/criteria.ts'
-import type { Context } from './context.ts'
 import { RESUME_DEFAULTS, type ResumeParts, type ResumeSettings } from './options.ts'
 import { type Answers, Round, type Target, toRefusalOrOutage } from './round.ts'
 
@@ -95,7 +94,7 @@ export class StoreNodes {
   readonly #group: Group
 
   /** Each group of topics has its own instance, since a node may forbid only some. */
-  constructor({ node, settings }: Pick<Context, 'node' | 'settings'>, group: Group) {
+  constructor(node: ResumeParts['node'], settings: ResumeSettings, group: Group) {
     this.#node = node
     this.#settings = settings
     this.#group = group

@@ -37,7 +37,10 @@ export class TopicGroup {
   /** @param onForbidden - called when a node forbids one of the topics */
   constructor(context: Omit<StoreContext, 'nodes'>, onForbidden?: () => void) {
     const sample = (): Scope | undefined => [...this.topics][0]?.scope
-    this.#context = { ...context, nodes: new StoreNodes(context, { sample, onForbidden }) }
+    this.#context = {
+      ...context,
+      nodes: new StoreNodes(context.node, context.settings, { sample, onForbidden })
+    }
     this.#background = toBackground(this.#context)
     this.#latest = new Pauses(context.settings)
     this.#older = new Pauses(context.settings)
