@@ -12,7 +12,7 @@ import type { IncomingMessages } from './incoming-messages.ts'
 import { MAX_MESSAGES, REPLY_TIMEOUT_MS } from './limits.ts'
 import { findComparedSince, type ProbeStream, requestSample } from './probes.ts'
 import type { SyncResult } from './progress.ts'
-import { agentOf, isReferenceAgent, openFrames, waitForAgent } from './sync-peers.ts'
+import { agentOf, findLink, isReferenceAgent, openFrames, waitForAgent } from './sync-peers.ts'
 
 /** Peers compare the last hour unless they are set otherwise. Two minutes allow for jitter. */
 const USUAL_RANGE_MS = 62 * 60_000
@@ -64,12 +64,17 @@ export async function reconcile(
   for (const scope of known === undefined ? fresh : [known, ...fresh]) {
     const { layout } = scope
     let filter: SyncFilter = scope.filter
-    let found = await compare(context, incoming, { layout, filter, isReferenceNode }, signal)
+    const attempt = (): Promise<Comparison | undefined> =>
+      compare(context, incoming, { layout, filter, isReferenceNode }, signal)
+    let found = await attempt()
+    if (found === undefined && findLink(node, peerId) === undefined) {
+      found = await attempt() // The connection has ended, which says nothing about the layout.
+    }
     const common = found?.peerTopics?.filter(topicMatcher(settings.pubsubTopics)) ?? []
     if (common.length > 0 && common.toSorted().join() !== filter.pubsubTopics.toSorted().join()) {
       // The peer syncs only if both sides name the same shards, so retry with the peer's shards.
       filter = { pubsubTopics: common, contentTopics: [] }
-      found = await compare(context, incoming, { layout, filter, isReferenceNode }, signal)
+      found = await attempt()
     }
     if (found !== undefined) {
       scopes.set(peerId, { layout, filter })
