@@ -171,9 +171,9 @@ async function crossCheck(
     const isDone = isComplete || attempt === 'last'
     const recent = toRecent(context)
     // One node's word is not enough while it can still get messages from others. And however long we wait, we need the first listed
-    // node, and for a whole history the second too.
+    // node. A whole history needs the second too, and so does a single run, which asks it only once.
     const verified = (part: Part): readonly TimeRange[] =>
-      firstMissing >= (part.scope.isWhole ? MERGED_NODES : 1)
+      firstMissing >= (part.scope.isWhole || nodes.lastChance ? MERGED_NODES : 1)
         ? subtractRanges(valid(part), answers > 1 || goal === 'settled' ? [] : [recent])
         : []
     if (isDone) {

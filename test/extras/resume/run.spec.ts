@@ -342,3 +342,29 @@ describe('Resume.run beside a silent node', () => {
     })
   }
 })
+
+describe('Resume.run after an outage of one node', () => {
+  const FAULTS = {
+    silent: () => new Promise<void>(() => {}),
+    unreachable: () => Promise.reject(new ConnectionError('the connection was reset'))
+  }
+  for (const away of [0, 1]) {
+    for (const [name, fault] of Object.entries(FAULTS)) {
+      it(`fetches the old messages that only peer-${away} has, if it was ${name}`, async () => {
+        const world = new World(2, 100, true)
+        world.send(-4 * HOUR_MS, 'on both')
+        world.send(-3 * HOUR_MS, 'on one', TOPIC, away === 0 ? [0, Infinity] : [Infinity, 0])
+        world.send(-2 * MINUTE_MS, 'new')
+        world.onRequest = (peerId) => (peerId === `peer-${away}` ? fault() : undefined)
+        world.time.install()
+        const running = create(world).run()
+        await world.time.pass(MINUTE_MS).finally(() => world.time.uninstall())
+        await running
+        expect(await world.texts()).to.deep.equal(['on both', 'new'])
+        world.onRequest = () => {}
+        await create(world).run()
+        expect(await world.texts()).to.deep.equal(['on both', 'on one', 'new'])
+      })
+    }
+  }
+})

@@ -35,7 +35,7 @@ export class World {
   readonly #entries: Entry[] = []
   readonly nodes: Archive[]
 
-  constructor(nodeCount = 1, maxPage = 3) {
+  constructor(nodeCount = 1, maxPage = 3, areListed = false) {
     const { putMany } = this.archive
     this.archive.putMany = async (...given) => {
       if (this.isFull) {
@@ -47,6 +47,7 @@ export class World {
     this.peers = new FakePeers(
       this.nodes.map((node, index) => ({
         peerId: `peer-${index}`,
+        ...(areListed && { listIndex: index }),
         protocols: [STORE_QUERY_3_PROTOCOL],
         answer: async ({ protocol, bytes }) => {
           await this.onRequest(`peer-${index}`)
