@@ -29,7 +29,7 @@ export function assertKept(given: unknown, decoded: unknown, named: unknown, pat
       assertKept(from[index], item, names?.[index], `${path}[${index}]`)
     )
   } else if (kind === 'Object' && tagOf(decoded) === '[object Object]' && !isLong(decoded)) {
-    keepLastMembers(to, names ?? {})
+    assertOneMember(from, to, names ?? {}, path)
     // The content of an `Any` was compared when it was encoded.
     const keys = Object.keys(to)
     Object.keys('@type' in from && 'type_url' in to ? {} : from).forEach((key, index) => {
@@ -45,11 +45,21 @@ export function assertKept(given: unknown, decoded: unknown, named: unknown, pat
   }
 }
 
-/** Readers keep only the last member of a `oneof`, except in protobufjs 7. Naming that member deletes the others. */
-function keepLastMembers(decoded: Fields, named: Fields): void {
-  for (const [key, member] of Object.entries(named)) {
-    if (typeof member === 'string' && !Object.hasOwn(decoded, key) && decoded[key] === member) {
-      decoded[key] = member
+/** Readers keep only the last member of a `oneof`. Generated code shows which fields those are only by deleting them when one is named. */
+function assertOneMember(given: Fields, decoded: Fields, named: Fields, path: string): void {
+  for (const [oneof, last] of Object.entries(named)) {
+    if (typeof last === 'string' && last in decoded && !Object.hasOwn(decoded, oneof)) {
+      const filled = Object.keys(given).filter(
+        (key) => given[key] && Object(given[key]).length !== 0
+      )
+      const probe: Fields = Object.fromEntries(filled.map((key) => [key, true]))
+      Reflect.set(decoded, oneof, last, probe)
+      const lost = filled.find((key) => !Object.hasOwn(probe, key))
+      if (lost !== undefined) {
+        throw new TypeError(
+          `${path}.${lost} and ${last} are in the same oneof; set only one of them`
+        )
+      }
     }
   }
 }
@@ -64,8 +74,7 @@ function isSame(given: unknown, decoded: unknown, named: unknown): boolean {
   }
   switch (typeof decoded) {
     case 'string':
-      // A member of a `oneof` reads as empty if another one has replaced it.
-      return typeof given !== 'object' && decoded !== ''
+      return typeof given !== 'object'
     case 'boolean':
       return String(given) === String(decoded) || String(given) === String(Number(decoded))
     case 'number': {
@@ -76,7 +85,7 @@ function isSame(given: unknown, decoded: unknown, named: unknown): boolean {
     default:
       // Bytes may be given as base64 or as numbers, and an empty list as `false`.
       return isBytes(decoded)
-        ? (isBytes(given) && given.length === decoded.length) ||
+        ? isBytes(given) ||
             (typeof given === 'string' && BASE64.test(given)) ||
             (Array.isArray(given) && given.join() === decoded.join())
         : Array.isArray(decoded) && !given

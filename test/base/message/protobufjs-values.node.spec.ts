@@ -15,7 +15,7 @@ const SCHEMA = `syntax = "proto3";
     repeated fixed64 bigs = 11; repeated Colour colours = 12; repeated float reals = 13;
     map<string, All> named = 14; optional int64 maybe = 15; Any any = 16;
     map<string, Colour> tints = 17; map<int64, string> numbered = 18; map<string, int32> counts = 19; map<int32, bool> flags = 22;
-    oneof choice { string first = 20; string second = 21; bytes third = 23; All fourth = 24; }
+    oneof choice { string first = 20; string second = 21; bytes third = 23; int32 fourth = 24; All fifth = 25; }
   }`
 const LIBRARIES = { 7: protobufjs7 as unknown as typeof protobufjs, 8: protobufjs }
 const TYPES = Object.entries(LIBRARIES).flatMap(([version, { parse, util }]) => {
@@ -129,6 +129,19 @@ for (const { version, name, type, All, util } of TYPES) {
       expect(reads).to.be.below(10 * 1_000)
     })
 
+    it('refuses two members of a oneof, unless the one that readers lose is empty', async () => {
+      const members = Object.entries({ first: 'a', third: Uint8Array.of(1), fourth: 5 })
+      for (const place of PLACES) {
+        for (const [key, value] of members) {
+          expect(() => codec.encode(place({ [key]: value, fifth: {} }))).to.throw(
+            `${key} and fifth are in the same oneof`
+          )
+        }
+        const data = place({ first: '', third: new Uint8Array(), fourth: 5 })
+        expect(await encode(codec, data)).to.deep.equal(bytesOf(data))
+      }
+    })
+
     it('refuses what would be lost or garbled', () => {
       for (const given of [
         ...['big', 'small', 'colour', 'at', 'maybe', 'raw', 'text'].map((key) => ({ [key]: date })),
@@ -148,9 +161,7 @@ for (const { version, name, type, All, util } of TYPES) {
           { flags: { 4294967297: true } },
           // Version 8 takes eight characters for the hash that `decode` makes of a key.
           { numbered: { [version === '7' ? 'abcdefgh' : 'abc']: 'a' } },
-          { bigs: '12' },
-          { first: 'a', second: 'b' },
-          { third: Uint8Array.of(1), fourth: {} }
+          { bigs: '12' }
         ]
       ]) {
         for (const place of PLACES) {
