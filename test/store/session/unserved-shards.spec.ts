@@ -389,7 +389,7 @@ describe('calls without topics, next to a listed node that was never reached', (
           () => collect(store.query({}))
         ]) {
           const { message } = await failureOf('ERR_INCOMPLETE_HISTORY', call)
-          expect(message).to.contain('unknown')
+          expect(message).to.contain('for some shards, unknown')
         }
         expect(await store.has([absent]).catch(String)).to.contain('`within`')
         expect(await store.page({})).to.include({ completeness: 'unverifiable' })
