@@ -11,7 +11,7 @@ import type { Peer } from '../model/peer.ts'
 import { createOutageError } from '../outage.ts'
 import { hooksOf } from '../transport/connection-hooks.ts'
 import type { Admissions } from './admissions.ts'
-import { markAsNaming, namesNode, noteUnreached } from './unreached.ts'
+import { isSocketEvent, markAsNaming, namesNode, noteUnreached } from './unreached.ts'
 
 /** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
 const HEAD_START_MS = 250
@@ -289,7 +289,7 @@ function describe(reason: unknown): string {
   if (reason instanceof AggregateError) {
     return reason.errors.map(describe).join('; ')
   }
-  return reason instanceof Error && reason.message !== ''
+  return reason instanceof Error && reason.message !== '' && !isSocketEvent(reason)
     ? reason.message
     : 'no reason given; the node may be down or at its connection limit'
 }

@@ -26,14 +26,18 @@ export async function noteUnreached(peer: Peer, error: unknown): Promise<void> {
   }
 }
 
-/** The WebSocket transport of an app's own libp2p rejects with a bare event. */
+/** The WebSocket transport of an app's own libp2p rejects with a bare event, or with an error that has it as its cause. */
+export function isSocketEvent(error: unknown): boolean {
+  return error instanceof Event || (error instanceof Error && error.cause instanceof Event)
+}
+
 function isUnexplained(error: unknown): boolean {
   if (error instanceof AggregateError) {
     return error.errors.every(isUnexplained)
   }
   return hasErrorCode(error, 'ERR_CONNECTION')
     ? error instanceof UnopenedError || isUnexplained(error.cause)
-    : error instanceof Event || hasErrorCode(error, 'ERR_TIMEOUT')
+    : isSocketEvent(error) || hasErrorCode(error, 'ERR_TIMEOUT')
 }
 
 /** Chromium asks the user before a public page may reach a local address. A query never causes that prompt. */
