@@ -10,7 +10,7 @@ import { isUnservedError } from '../../base/peers/shards.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
-import type { WalkInit, WalkStrategy } from '../walk/strategy.ts'
+import type { BeginWalk, WalkInit } from '../walk/strategy.ts'
 import { GRACE_MS, lagOf } from './lag.ts'
 import { type Role, Source } from './source.ts'
 import { type ChoiceOptions, SourceChoice } from './source-choice.ts'
@@ -28,7 +28,7 @@ export interface Patience {
 /** Which nodes a merge reads, and how. */
 export interface MergeOptions extends ChoiceOptions {
   /** Reads one node. */
-  readonly begin: WalkStrategy['begin']
+  readonly begin: BeginWalk
   readonly patience: Patience
 }
 

@@ -9,7 +9,7 @@ import type { MessagePage, RejectedEntry } from '../model/page.ts'
 import { toListingVersions } from '../session/look-up.ts'
 import { RecentHashes } from '../session/verification.ts'
 import { MessageQueue } from '../walk/merge.ts'
-import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
+import { type BeginWalk, RunningWalk, type WalkInit } from '../walk/strategy.ts'
 
 /** The state of one of the store nodes that {@link sources} reads from. */
 export interface SourceState {
@@ -76,7 +76,7 @@ export class Source {
   /** The first of those that lies past the end of the time range. */
   #beyond: Uint8Array | undefined
 
-  constructor(init: WalkInit, begin: WalkStrategy['begin'], peer: ServicePeer, role: Role) {
+  constructor(init: WalkInit, begin: BeginWalk, peer: ServicePeer, role: Role) {
     this.role = role
     this.peer = peer
     this.peerId = peer.peerId

@@ -54,6 +54,9 @@ export interface WalkStrategy<Page extends MessagePage = MessagePage> {
   readonly begin: (init: WalkInit) => AsyncGenerator<Page>
 }
 
+/** Starts a walk, as a strategy does. */
+export type BeginWalk = (init: WalkInit) => AsyncGenerator<MessagePage>
+
 /** @throws an {@link InvalidArgumentError} if the value is not a strategy */
 export function assertStrategy(strategy: WalkStrategy | null): void {
   if (typeof strategy?.begin !== 'function') {
@@ -69,7 +72,7 @@ export class RunningWalk {
   readonly deadline: Deadline
   readonly #pages: AsyncGenerator<MessagePage>
 
-  constructor(begin: WalkStrategy['begin'], init: WalkInit) {
+  constructor(begin: BeginWalk, init: WalkInit) {
     this.deadline = new Deadline([init.signal])
     this.#pages = begin({ ...init, signal: this.deadline.signal })
   }
