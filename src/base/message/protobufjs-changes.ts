@@ -50,7 +50,7 @@ function assertOneMember(given: Fields, decoded: Fields, named: Fields, path: st
   for (const [oneof, last] of Object.entries(named)) {
     if (typeof last === 'string' && last in decoded && !Object.hasOwn(decoded, oneof)) {
       const filled = Object.keys(given).filter(
-        (key) => given[key] && Object(given[key]).length !== 0
+        (key) => given[key] && (given[key] as Fields).length !== 0
       )
       const probe: Fields = Object.fromEntries(filled.map((key) => [key, true]))
       Reflect.set(decoded, oneof, last, probe)
