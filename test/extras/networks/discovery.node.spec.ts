@@ -112,6 +112,12 @@ describe('discovery', () => {
     expect(network.server.questions).to.deep.equal([])
   })
 
+  it('refuses a source without nodeSource, but only if it would be asked', async () => {
+    const network = { ...CLUSTER, discovery: [{ name: 'own', async *find() {} }] }
+    expect(await start({ network }).catch(String)).to.contain('nodeSource()')
+    expect((await start({ network, serviceNodes: [] })).peers).to.deep.equal([])
+  })
+
   it('reports that the list cannot be read, and continues with the nodes of the app', async () => {
     const { node } = await listedNode()
     const network = await serve({ ...createTree('nodes.example', []), texts: new Map() })
