@@ -52,19 +52,25 @@ export const LIGHT_PUSH_3: LightPushProtocol = {
 /** Status codes with which a node refuses a message. The meaning of other codes is unknown, so the message may be published. */
 const REFUSALS: readonly number[] = [400, 403, 413, 420, 421, 500, 504]
 
+/** How logos-delivery 0.40 and later say, with status 420, that they have relayed a message before. They promise to keep this text. */
+const ALREADY_RELAYED = 'Dropping already-seen message'
+
 function isSuccess(statusCode: number): boolean {
   return statusCode >= 200 && statusCode < 300
 }
 
 function reasonOf(response: ReturnType<typeof decodeLightPushResponse>): PushReason {
-  const { statusCode, relayPeerCount } = response
+  const { statusCode, statusDesc, relayPeerCount } = response
   if (isSuccess(statusCode)) {
     return relayPeerCount === 0 ? 'not-relayed' : 'accepted'
+  }
+  if (statusCode === 420 && statusDesc === ALREADY_RELAYED) {
+    return 'already-seen'
   }
   if (statusCode === 429) {
     return 'rate-limited'
   }
-  // "No relay peers" is 503 in the specification. The reference node sends 505, for duplicates too.
+  // "No relay peers" is 503 in the specification. logos-delivery sends 505, and did so for duplicates too before 0.40.
   if (statusCode === 503 || statusCode === 505) {
     return 'not-relayed'
   }
