@@ -24,7 +24,7 @@ const MAX_DESCENT = 21
 /** A reconciliation stream on which no session has started yet. */
 export interface ProbeStream {
   readonly scope: SyncPayload['scope']
-  /** Writes a payload and reads the reply; undefined if the peer closed the stream. */
+  /** Writes a payload and reads the reply; undefined if the peer closed the stream, or reset it before its first reply. */
   readonly ask: (payload: Uint8Array) => Promise<Uint8Array | undefined>
 }
 

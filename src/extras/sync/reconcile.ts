@@ -37,8 +37,8 @@ interface Comparison extends Pick<SyncResult, 'rounds' | 'sentBytes' | 'received
 }
 
 /**
- * Compares the archives and tells `incoming` what is missing. A peer closes the stream without an answer if it cannot read the
- * payload layout, so each layout is tried in turn, the most likely one first.
+ * Compares the archives and tells `incoming` what is missing. A peer closes or resets the stream without an answer if it cannot
+ * read the payload layout, so each layout is tried in turn, the most likely one first.
  *
  * @throws a {@link ProtocolViolationError} with the detail `no-answer` if the peer answers in none
  * of them
@@ -125,8 +125,16 @@ async function compare(
   let asked = 0
   const ask: ProbeStream['ask'] = async (payload) => {
     asked++
-    await frames.write(payload, signal)
-    return await readPayload(frames, signal)
+    try {
+      await frames.write(payload, signal)
+      return await readPayload(frames, signal)
+    } catch (error) {
+      const isReset = hasErrorCode(error, 'ERR_CONNECTION') && findLink(node, peerId) !== undefined
+      if (isReset && frames.receivedBytes === 0) {
+        return undefined
+      }
+      throw error
+    }
   }
   try {
     let firstPayload = opened?.firstPayload

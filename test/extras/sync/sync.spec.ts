@@ -4,6 +4,7 @@ import { hasErrorCode, StorageError, StorageFullError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
 import { RECONCILIATION_PROTOCOL, TRANSFER_PROTOCOL } from 'waku-light/wire'
 import { decodeSyncPayload, encodeSyncPayload } from '../../../src/base/wire/sync.ts'
+import type { SyncPayload } from '../../../src/base/wire/sync-payload.ts'
 import { encodeTransfer } from '../../../src/base/wire/sync-transfer.ts'
 import type { SyncProgress } from '../../../src/extras/sync/index.ts'
 import {
@@ -303,22 +304,43 @@ describe('createSync', () => {
     expect(new Set(pushed).size).to.equal(10)
   })
 
-  it('tries the other layouts if the peer closes without an answer', async () => {
-    const [a, b] = pair()
-    const ours = await startSync(a, [], { pubsubTopics: ['/waku/2/rs/16/0'] })
-    b.agentVersion = 'some-node'
-    const layouts: string[] = []
-    b.script(RECONCILIATION_PROTOCOL, async (frames) => {
-      const payload = decodeSyncPayload((await frames.read()).subarray())
-      layouts.push(typeof payload === 'string' ? payload : payload.scope.layout)
-      if (layouts.at(-1) === 'shards') {
-        await frames.write(encodeSyncPayload('no-ranges'))
-      }
+  for (const ending of ['closes', 'resets']) {
+    it(`tries the other layouts if the peer ${ending} the stream without an answer`, async () => {
+      const [a, b] = pair()
+      const ours = await startSync(a, [], { pubsubTopics: ['/waku/2/rs/16/0'] })
+      b.agentVersion = 'some-node'
+      const layouts: string[] = []
+      b.script(RECONCILIATION_PROTOCOL, async (frames) => {
+        const payload = decodeSyncPayload((await frames.read()).subarray())
+        layouts.push(typeof payload === 'string' ? payload : payload.scope.layout)
+        if (layouts.at(-1) === 'shards') {
+          await frames.write(encodeSyncPayload('no-ranges'))
+        } else if (ending === 'resets') {
+          throw new Error('unreadable')
+        }
+      })
+      expect(await ours.sync.syncNow()).to.deep.include({ outcome: 'in-sync' })
+      expect(layouts).to.deep.equal(['topics', 'spec', 'shards'])
+      await ours.sync.syncNow()
+      expect(layouts.slice(3)).to.deep.equal(['shards'])
     })
-    expect(await ours.sync.syncNow()).to.deep.include({ outcome: 'in-sync' })
-    expect(layouts).to.deep.equal(['topics', 'spec', 'shards'])
-    await ours.sync.syncNow()
-    expect(layouts.slice(3)).to.deep.equal(['shards'])
+  }
+
+  it('does not blame the layout for a reset that follows an answer', async () => {
+    const [a, b] = pair()
+    const { sync } = await startSync(a, makeMessages(3), { pubsubTopics: [PUBSUB_TOPIC] })
+    b.agentVersion = 'some-node'
+    b.script(RECONCILIATION_PROTOCOL, async (frames) => {
+      const payload = decodeSyncPayload((await frames.read()).subarray()) as SyncPayload
+      const fingerprint = new Uint8Array(32).fill(1)
+      const ranges = payload.ranges.map((range) => ({ ...range, fingerprint }))
+      await frames.write(encodeSyncPayload({ ...payload, ranges }))
+      await frames.read()
+      throw new Error('crashed')
+    })
+    const error = await sync.syncNow({ peer: b.peerId }).catch((reason: unknown) => reason)
+    expect(error).to.have.property('code', 'ERR_CONNECTION')
+    expect(a.opened).to.have.lengthOf(1)
   })
 
   it('offers exactly the shards of a reference node since v0.40, in its layout', async () => {
