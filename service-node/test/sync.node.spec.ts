@@ -1,3 +1,4 @@
+import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { messageHash } from 'waku-light/message'
@@ -10,6 +11,7 @@ import {
   type SyncOptions,
   type SyncProgress
 } from 'waku-light/sync'
+import { decodeSyncPayload, encodeSyncPayload, RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
 import { isLong } from '../../test/helpers/property.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
@@ -18,6 +20,7 @@ import { SqliteArchive } from '../src/archive/sqlite-archive.ts'
 import { parseCommand } from '../src/cli/cli-options.ts'
 import { UsageError } from '../src/cli/flags.ts'
 import { MEMORY_RETENTION } from '../src/options.ts'
+import { recordLog } from './helpers/log.ts'
 import { CLUSTER, encodeMessage, makeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
@@ -295,6 +298,42 @@ describe('sync', () => {
       .node({ sync: { intervalMs: 0 } })
       .catch((caught: unknown) => caught)
     expect(wrong).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'sync.intervalMs' })
+  })
+
+  it('warns once if sync with a peer keeps failing, and again after a session has succeeded [slow]', async () => {
+    const { logger, lines } = recordLog()
+    const warnings: object[] = []
+    logger.warn = (data, message) => warnings.push({ ...data, message })
+    const node = await resources.node({ sync: { intervalMs: 20 }, logger })
+    const peer = await resources.client({ clusterId: CLUSTER, listen: ['/ip4/127.0.0.1/tcp/0'] })
+    let isBroken = true
+    await peer.libp2p.handle(RECONCILIATION_PROTOCOL, async (stream) => {
+      const frames = lpStream(stream)
+      const payload = decodeSyncPayload((await frames.read()).subarray())
+      if (isBroken || typeof payload === 'string' || payload.scope.layout !== 'topics') {
+        throw new Error('unreadable')
+      }
+      await frames.write(encodeSyncPayload('no-ranges'))
+      await stream.close()
+    })
+    const count = (text: string) => lines.filter((line) => line.includes(text)).length
+    await node.connect(String(peer.libp2p.getMultiaddrs()[0]))
+    await waitFor('four failures', () => count('sync failed') >= 4)
+    isBroken = false
+    await waitFor('a session', () => count('synced') > 0)
+    isBroken = true
+    const failures = count('sync failed')
+    await waitFor('more failures', () => count('sync failed') >= failures + 7)
+    await node.close() // writes the lines that it holds back for a minute
+    expect(warnings).to.have.length(2)
+    for (const warning of warnings) {
+      expect(warning).to.deep.equal({
+        message: 'sync keeps failing',
+        peerId: peer.libp2p.peerId.toString(),
+        reason: 'the peer did not respond to the sync request',
+        count: 1
+      })
+    }
   })
 
   it('is configured with --sync, --sync-interval and --sync-range', () => {

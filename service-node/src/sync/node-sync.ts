@@ -1,19 +1,17 @@
 import type { IdentifyResult } from '@libp2p/interface'
-import { hasErrorCode } from 'waku-light/errors'
 import { type NodeSyncOptions, openSync, type StoreReader } from 'waku-light/internal'
-import type { Sync, SyncNode, SyncProgress } from 'waku-light/sync'
+import type { Sync, SyncNode } from 'waku-light/sync'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { Access } from '../access/access.ts'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
 import { type Dropped, MAX_DROPPED } from '../archive/dropped.ts'
-import { errorMessage } from '../errors.ts'
-import { afterLeavingTime } from '../leaving.ts'
 import { nextTurn } from '../next-turn.ts'
 import { DEFAULT_OPTIONS, type ResolvedOptions } from '../options.ts'
 import type { PeerWatch } from '../relay/peer-watch.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 import { toSyncArchive } from './sync-archive.ts'
+import { SyncLog } from './sync-log.ts'
 
 /** An index of this size takes 64 MB. */
 const MAX_ENTRIES = 1_000_000
@@ -65,7 +63,8 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
     platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
   }
   const sync = await openSync(components, syncOptions)
-  sync.onEvent((event) => record(init, event))
+  const log = new SyncLog(init.node, options.logger, init.metrics)
+  sync.onEvent((event) => log.record(event))
   return sync
 }
 
@@ -108,33 +107,4 @@ function toSyncNode({ node, access, watch }: NodeSyncInit): SyncNode {
       return () => node.removeEventListener('peer:identify', onIdentify)
     }
   }
-}
-
-function record(init: NodeSyncInit, { type, detail }: SyncProgress): void {
-  const { metrics, options } = init
-  if (type === 'sync:end') {
-    const { window: _window, ...data } = detail
-    metrics.syncSessions.inc({ role: detail.role, outcome: detail.outcome })
-    options.logger.info(data, 'synced')
-  } else if (type === 'sync:received') {
-    metrics.synced.inc(detail.count)
-  } else if (type === 'sync:failed') {
-    const { peerId, error } = detail
-    afterLeavingTime(() => {
-      if (isFault(init, error, peerId)) {
-        options.logger.debug({ peerId, reason: errorMessage(error) }, 'sync failed')
-      }
-    })
-  }
-}
-
-/** It is no fault to have no peer, or one that has left or does not sync. The failure of each peer has an event of its own. */
-function isFault({ node }: NodeSyncInit, error: unknown, peerId: string | undefined): boolean {
-  const isConnected = node
-    .getConnections()
-    .some(({ status, remotePeer }) => status === 'open' && remotePeer.toString() === peerId)
-  return (
-    !hasErrorCode(error, 'ERR_NO_USABLE_PEER', 'ERR_UNSUPPORTED', 'ERR_CLOSED') &&
-    (peerId === undefined || isConnected || hasErrorCode(error, 'ERR_STORAGE', 'ERR_STORAGE_FULL'))
-  )
 }
