@@ -243,6 +243,23 @@ for (const name of HOST_NAMES) {
       expect(theirs.status).to.equal('open')
     })
 
+    it('closes the connection if the peer announces a frame of 2 GiB', async () => {
+      let secured: MessageStream | undefined
+      const muxer = (): StreamMuxerFactory => {
+        const factory = yamux()()
+        const create = factory.createStreamMuxer.bind(factory)
+        return Object.assign(factory, {
+          createStreamMuxer: (connection: MessageStream) => create((secured = connection))
+        })
+      }
+      const proxy = await startProxy((await startOddNode({ muxers: [muxer] })).port)
+      const ours = await dial((await start()).host, at(proxy.port))
+      const link = await waitFor('the muxer', () => secured)
+      link.send(Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1, 128, 0, 0, 0))
+      await proxy.until(0)
+      expect(ours.status).not.to.equal('open')
+    })
+
     it('resets a stream whose handler fails', async () => {
       const { host, theirs } = await connect()
       await host.handle(PROTOCOL, () => Promise.reject(new Error('mine')))

@@ -1,13 +1,31 @@
 import { yamux } from '@chainsafe/libp2p-yamux'
-import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface'
+import {
+  type MultiaddrConnection,
+  type Stream,
+  StreamMessageEvent,
+  type StreamMuxer
+} from '@libp2p/interface'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
+import * as fc from 'fast-check'
 import { adaptWindows } from '../../../../src/base/peers/transport/adapters.ts'
 import { setWindow, type YamuxStream } from '../../../../src/base/peers/transport/receive-window.ts'
+import { check } from '../../../helpers/property.ts'
 import { waitFor } from '../../../helpers/wait-for.ts'
 
-/** The type of a yamux frame. */
+/** The types of yamux frames. */
+const DATA = 0
 const WINDOW_UPDATE = 1
+
+/** The largest window. */
+const WINDOW = 2 * 1024 * 1024
+
+/** Returns the header of a frame for a stream that has ended. */
+function toHeader(type: number, length: number): Uint8Array {
+  const header = Uint8Array.of(0, type, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0)
+  new DataView(header.buffer).setUint32(8, length)
+  return header
+}
 
 describe('adaptWindows', () => {
   const open: MultiaddrConnection[] = []
@@ -21,6 +39,7 @@ describe('adaptWindows', () => {
   /** Connects our muxer to an unmodified one in memory. */
   function connect(serve: (stream: Stream) => unknown): {
     readonly muxer: StreamMuxer
+    readonly ours: MultiaddrConnection
     readonly theirs: MultiaddrConnection
     readonly theirMuxer: StreamMuxer
   } {
@@ -30,7 +49,7 @@ describe('adaptWindows', () => {
     const muxer = adaptWindows(create)(undefined).createStreamMuxer(ours)
     const theirMuxer = create().createStreamMuxer(theirs)
     theirMuxer.addEventListener('stream', ({ detail }) => serve(detail))
-    return { muxer, theirs, theirMuxer }
+    return { muxer, ours, theirs, theirMuxer }
   }
 
   it('leaves at most 256,000 bytes unacknowledged, on outgoing and incoming streams', async () => {
@@ -91,9 +110,32 @@ describe('adaptWindows', () => {
     expect(updates).to.be.within(3, size / (64 * 1024))
   })
 
-  describe('with a window of 2 MiB', () => {
-    const WINDOW = 2 * 1024 * 1024
+  it('closes the connection at the header of a frame that no window allows, however the bytes are split [long]', async () => {
+    const frames = fc.array(fc.tuple(fc.constantFrom(DATA, WINDOW_UPDATE), fc.nat(40)))
+    const sizes = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1 })
+    const property = fc.property(frames, sizes, fc.boolean(), (earlier, chunks, isTooLarge) => {
+      const { muxer, ours } = connect(() => {})
+      // The bodies and the window updates look like huge lengths.
+      const bytes = Uint8Array.from([
+        ...earlier.flatMap(([type, length]) =>
+          type === DATA
+            ? [...toHeader(DATA, length), ...new Uint8Array(length).fill(255)]
+            : [...toHeader(WINDOW_UPDATE, 2 ** 31)]
+        ),
+        ...toHeader(DATA, isTooLarge ? WINDOW + 1 : WINDOW)
+      ])
+      for (let offset = 0, index = 0; offset < bytes.length; index++) {
+        expect(muxer.status).to.equal('open')
+        const end = offset + chunks[index % chunks.length]!
+        ours.dispatchEvent(new StreamMessageEvent(bytes.subarray(offset, end)))
+        offset = end
+      }
+      expect(ours.status).to.equal(isTooLarge ? 'aborted' : 'open')
+    })
+    await check(property, 500)
+  })
 
+  describe('with a window of 2 MiB', () => {
     /** Returns how much of the window the peer lacks after it has sent 400 kB. */
     async function receive(widen: (stream: YamuxStream) => void): Promise<number> {
       const { muxer } = connect((stream) =>
