@@ -200,7 +200,8 @@ async function* read(store: Session['store'], query: Query): AsyncGenerator<Stor
     'paginationCursor'
   )
   let timeStart = query.timeStart && toNanoseconds(query.timeStart, 'timeStart')
-  // logos-delivery includes the end, and our store client does not. `send` adds a nanosecond for each further message of a millisecond.
+  // Apps expect the end to be included, as logos-delivery did before v0.39.1. Our store client excludes it.
+  // `send` adds a nanosecond for each further message of a millisecond.
   let timeEnd = query.timeEnd && toNanoseconds(query.timeEnd, 'timeEnd') + 1_000n
   const time = cursor?.timestamp
   if (time && paginationForward && time >= (timeStart ?? time)) {

@@ -25,7 +25,7 @@ export interface StoreQueryRequest {
   readonly timeStart?: bigint
   /**
    * The end of the time range, in nanoseconds. The specification defines it as exclusive, but the
-   * reference node (logos-delivery) treats it as inclusive.
+   * reference node (logos-delivery) treated it as inclusive before v0.39.1.
    */
   readonly timeEnd?: bigint
   /**

@@ -39,7 +39,7 @@ export interface Criteria {
   readonly [DERIVED]?: true
 }
 
-/** Longest time range that nodes accept if both bounds are given: 24 hours, in nanoseconds (logos-delivery 0.39.1). */
+/** Longest time range that nodes accept if both bounds are given: 24 hours, in nanoseconds (logos-delivery since v0.39.1). */
 const MAX_RANGE = 86_400_000_000_000n
 
 /** True if nodes refuse the time range. They accept it if one bound is left out. */

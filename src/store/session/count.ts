@@ -23,7 +23,7 @@ export async function countMatches(
   const counted = new Set<string>()
   const atEnd = new Set<string>()
   let count = 0
-  // Reference nodes include the end of a time range, and a hash does not show its time. So ask which messages lie exactly there. That
+  // Some nodes include the end of a time range, and a hash does not show its time. So ask which messages lie exactly there. That
   // comes last, because one may arrive during the count.
   const subtractEnd = async (): Promise<number> => {
     for await (const { messageHash } of counted.size > 0

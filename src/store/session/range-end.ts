@@ -36,7 +36,7 @@ export async function* endWithRange(
     let length = entries.findIndex((entry) => isSameEntry(entry, last)) + 1
     if (length === 0) {
       if (entries.length > 0) {
-        // Most nodes include the end of a range.
+        // Some nodes include the end of a range.
         const range = forward ? { timeStart: timeEnd } : { timeEnd: timeStart - 1n }
         beyond ??= await ask({ ...range, limit: STORE_DEFAULTS.pageLimit })
       }
