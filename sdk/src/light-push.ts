@@ -27,7 +27,7 @@ const FRESH_MS = 15_000
 const MAX_UPLOAD_MS = 5_000
 const MIN_BYTES_PER_MS = 3
 const PAUSE_MS = 1_000
-/** The usual size limits of logos-delivery. */
+/** The usual size limits of logos-delivery. Before v0.40, they also apply to the relayed form of a message. */
 const NODE_LIMITS = [153_600, MAX_WIRE_BYTES]
 /** What relay adds to a message, besides its pubsub topic. */
 const RELAY_BYTES = 10

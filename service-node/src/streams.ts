@@ -1,7 +1,8 @@
 import { once } from 'node:events'
 import type { Stream } from '@libp2p/interface'
 
-// The reference node has a smaller receive window than js-libp2p's yamux assumes. It closes the connection if it gets more at once.
+// Before v0.39, the reference node has a smaller receive window than js-libp2p's yamux assumes, and closes the connection if it
+// gets more at once.
 const PIECE_BYTES = 64 * 1024
 
 const MAX_PREFIX_BYTES = 5

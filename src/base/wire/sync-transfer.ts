@@ -13,8 +13,8 @@ import { assertLimit } from './sync-bytes.ts'
 export const TRANSFER_PROTOCOL = '/vac/waku/transfer/1.0.0'
 
 /**
- * The maximum size of a transfer frame that the reference node (logos-delivery) accepts by default.
- * It closes the stream if it receives a larger frame.
+ * The maximum size of a transfer frame that the reference node (logos-delivery) accepts before
+ * v0.40. It closes the stream if it receives a larger frame.
  */
 export const MAX_TRANSFER_BYTES = 153_600
 
