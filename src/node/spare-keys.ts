@@ -38,7 +38,7 @@ interface Keys {
  * it takes these steps, and goes on to the next whenever a dial is turned away:
  *
  * 1. Dial with the same key. That is enough for most nodes, and keeps the subscription.
- * 2. If filter is in use, do so again, and send an unsubscribe ahead, which logos-delivery executes all the same. It would otherwise wait
+ * 2. If filter is in use, do so again, and send an unsubscribe ahead, which logos-delivery executes all the same. It may otherwise wait
  *    20 s for the dead subscriber with each message, and then find the message too old to store.
  * 3. Make a spare key for this node alone, and keep using it.
  * 4. Fall back to our own key, for this dial. The node may be full, so only another dead connection leads to another key.

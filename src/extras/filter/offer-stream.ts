@@ -14,8 +14,8 @@ const FRESH_MS = 100_000
 
 /**
  * Opens a stream on which logos-delivery can push, unless there is a fresh one. The node would otherwise
- * open it for the first message. If we are offline by then, it waits 20 s with each message of our
- * topics, and then finds the message too old to store. The specification has no such stream.
+ * open it for the first message. If we are offline by then, a release before v0.41 waits 20 s with each
+ * message of our topics, and then finds the message too old to store. The specification has no such stream.
  *
  * A slow link gets none: a small window would lose a first burst, and a wide one would hold up requests.
  * Closing the stream is no way to take its window back, since the node discards what it has queued.
