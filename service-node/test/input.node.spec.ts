@@ -146,6 +146,7 @@ describe('input as people type it', () => {
   })
 
   it('names the right flag, and a peer id that is cut off', () => {
+    expect(() => parseCommand([`--entry-node=${A}`])).to.throw('Did you mean --peer?')
     expect(() => parseCommand([`--staticnode=${A}`])).to.throw('Did you mean --peer?')
     expect(() => parseCommand(['--databse', 'a'])).to.throw('Did you mean --database?')
     expect(() => parseCommand(['--peer', `${A}/p2p/16Uiu2HA…`])).to.throw(

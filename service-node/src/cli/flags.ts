@@ -54,6 +54,7 @@ export type Name = keyof typeof DEFINITIONS
 
 /** Other names for flags: those of logos-delivery, and those of `createServiceNode`. */
 const OTHER_NAMES: Readonly<Record<string, Name>> = {
+  'entry-node': 'peer',
   staticnode: 'peer',
   nodekey: 'key-file',
   'num-shards-in-network': 'shard-count',
