@@ -113,7 +113,7 @@ function legacyReasonOf(info: string): PushReason {
   return LEGACY_REASONS.find(([, texts]) => texts.test(info))?.[0] ?? 'no-answer'
 }
 
-/** Only for successes: the reference node answers errors with a placeholder instead of the request id. */
+/** Only for successes: the reference node sends a placeholder instead of the id of a request that it hasn't read. */
 function assertRequestId(received: string | undefined, sent: string, peerId: string): void {
   if (received !== sent) {
     throw new ProtocolViolationError('request-id', 'the response is for another request', peerId)

@@ -40,5 +40,10 @@ export function scriptLightPush(script: Pick<Pusher, 'push'>): LightPushClient {
     return script.push(message, { ...options, proof })
   }
   const spread = async () => undefined
-  return toClient('LightPushClient', { push, spread, maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES })
+  return toClient('LightPushClient', {
+    push,
+    spread,
+    isConnected: () => true,
+    maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES
+  })
 }

@@ -219,6 +219,16 @@ describe('a poster, in a simulation', () => {
     expect([room.listed(), room.statuses(), stored()]).to.deep.equal([['a'], [], ['a']])
   })
 
+  it('stores a large post once after a lost answer and an outage', async () => {
+    const { world, room, pass, stored } = await start({}, { reportsClock: false })
+    await room.post('a'.repeat(20_000))
+    await world.passUntil(() => stored().length > 0, 1_000, 5)
+    FAULTS.silent(world, 0, 0) // The answer is on its way.
+    FAULTS.down(world, 0, 150_000)
+    await pass(180_000)
+    expect([stored().length, room.statuses()]).to.deep.equal([1, []])
+  })
+
   /** Publishes a post while the node answers no query, and doesn't say that it has stored it. */
   async function postUnconfirmed(forMs: number) {
     const started = await start({}, { reportsClock: false })

@@ -54,7 +54,7 @@ export class PostSender {
     const push: Pusher['push'] = (...args) => clients().pusher.push(...args)
     const spread: Spread = (...args) => clients().pusher.spread(...args)
     const components: OutboxParts = {
-      lightPush: { push, spread },
+      lightPush: { push, spread, isConnected: () => clients().pusher.isConnected() },
       store: { has: (...args) => clients().store.has(...args) },
       storage
     }

@@ -28,7 +28,7 @@ export async function startSending(
   // A refusal by a further node is no reason to log in again, so this goes straight to the node in use.
   const spread: Spread = (...args) => connection.clients.lightPush.spread(...args)
   const components: OutboxParts = {
-    lightPush: { push, spread },
+    lightPush: { push, spread, isConnected: () => connection.isConnected },
     store: { has: connection.has },
     node: connection,
     archive: stores.archive,
