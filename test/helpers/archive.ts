@@ -51,7 +51,11 @@ export interface ArchiveInit {
    * the last message, as nwaku did up to 0.11.
    */
   readonly lastPage?: 'absent' | 'cursor'
-  /** Whether `timeEnd` is exclusive as specified, or inclusive as at the reference nodes. */
+  /**
+   * Whether `timeEnd` is exclusive as specified, or inclusive as before logos-delivery 0.39.1.
+   *
+   * @default true
+   */
   readonly isEndExclusive?: boolean
   /** Whether to accept time ranges of any length, as nodes did before logos-delivery 0.39.1. */
   readonly acceptsLongRanges?: boolean
@@ -112,7 +116,7 @@ export class Archive {
   constructor(init: ArchiveInit = {}) {
     this.maxPage = init.maxPage ?? 100
     this.#lastPage = init.lastPage ?? 'absent'
-    this.#isEndExclusive = init.isEndExclusive ?? false
+    this.#isEndExclusive = init.isEndExclusive ?? true
     this.#acceptsLongRanges = init.acceptsLongRanges ?? false
   }
 
@@ -174,13 +178,14 @@ export class Archive {
     const { timeStart, timeEnd } = query
     const range = timeStart === undefined || timeEnd === undefined ? 0n : timeEnd - timeStart
     if (range > MAX_RANGE && !this.#acceptsLongRanges) {
-      return encodeStoreQueryResponse({ requestId: '', statusCode: 400, messages: [] })
+      const statusDesc = 'time range exceeds 24h'
+      return encodeStoreQueryResponse({ requestId, statusCode: 400, statusDesc, messages: [] })
     }
     const cursor = paginationCursor && toHex(paginationCursor)
     const at = cursor === undefined ? undefined : this.rows.find(({ hash }) => hash === cursor)
     if (paginationCursor !== undefined && (this.forgetsCursors || at === undefined)) {
       return encodeStoreQueryResponse({
-        requestId: '',
+        requestId,
         statusCode: 300,
         statusDesc: UNKNOWN_CURSOR,
         messages: []
@@ -281,7 +286,7 @@ export class Archive {
     })
   }
 
-  /** The reference nodes include both ends of a time range. */
+  /** Beta4, which filters by the stored time, always includes both ends of a time range. */
   #matching(
     { pubsubTopic, contentTopics, from, to }: Filter,
     order: Order,

@@ -87,7 +87,7 @@ describe('StoreClient.queryHashes', () => {
     const peers = new FakePeers([archivePeer(filled(), 'one'), archivePeer(filled(), 'two')])
     await collect(
       new StoreClient(peers).queryHashes(
-        { ...CRITERIA, timeStart: 1005n, timeEnd: 1009n },
+        { ...CRITERIA, timeStart: 1005n, timeEnd: 1010n },
         { pageLimit: 2, peerId: 'two' }
       )
     )
@@ -97,7 +97,7 @@ describe('StoreClient.queryHashes', () => {
         contentTopics: [CONTENT_TOPIC],
         pubsubTopic: PUBSUB_TOPIC,
         timeStart: 1005n,
-        timeEnd: 1009n,
+        timeEnd: 1010n,
         paginationLimit: 2n,
         messageHashes: []
       })

@@ -47,8 +47,8 @@ describe('the scripted reference node [slow]', () => {
     return node
   }
 
-  /** Queries `hours` hours of messages; returns the encoded answer. */
-  const query = async (node: ReferenceNode, hours: bigint): Promise<string> => {
+  /** Queries the `hours` hours from `NOW` on. */
+  const query = async (node: ReferenceNode, hours: bigint) => {
     const client = await resources.client()
     const request = encodeStoreQueryRequest({
       requestId: 'id',
@@ -59,7 +59,8 @@ describe('the scripted reference node [slow]', () => {
       messageHashes: [],
       paginationForward: true
     })
-    return toHex(await client.request(node.address, STORE_QUERY_3_PROTOCOL, request))
+    const answer = await client.request(node.address, STORE_QUERY_3_PROTOCOL, request)
+    return decodeStoreQueryResponse(answer, 100)
   }
 
   const connect = async ({ address }: ReferenceNode): Promise<LightNode> => {
@@ -86,11 +87,22 @@ describe('the scripted reference node [slow]', () => {
     })
   }
 
-  it('refuses time ranges of more than a day from 0.39 on, and omits default values from 0.40 on', async () => {
-    expect(await query(await start({ release: '0.38' }), 25n)).to.equal('0a02696450c8015a024f4b')
-    expect(await query(await start({ release: '0.39' }), 24n)).to.equal('0a02696450c8015a024f4b')
-    expect(await query(await start({ release: '0.39' }), 25n)).to.equal('0a005090035a00')
-    expect(await query(await start({ release: '0.40' }), 25n)).to.equal('509003')
+  it('refuses time ranges of more than a day', async () => {
+    const node = await start()
+    expect(await query(node, 24n)).to.include({ statusCode: 200 })
+    expect(await query(node, 25n)).to.include({ statusCode: 400, requestId: 'id' })
+  })
+
+  it('leaves out the end of a time range from 0.39 on', async () => {
+    for (const [release, count] of [
+      ['0.38', 2],
+      ['0.39', 1]
+    ] as const) {
+      const node = await start({ release, limits: NO_LIMITS })
+      node.archive.add(makeMessage({ timestamp: NOW }), TOPIC)
+      node.archive.add(makeMessage({ timestamp: NOW + HOUR_NS }), TOPIC)
+      expect((await query(node, 1n)).messages).to.have.length(count)
+    }
   })
 
   it('accepts five pushes a second, and stores those that are less than 20 s old', async () => {
@@ -257,13 +269,8 @@ describe('the scripted reference node [slow]', () => {
     expect(automatic.archive.rows[0]).to.include({ pubsubTopic: `/waku/2/rs/${CLUSTER}/3` })
   })
 
-  it('relays only the given shards with automatic sharding from 0.40 on', async () => {
-    const [older, newer] = [
-      await start({ shardsInNetwork: 8, release: '0.39' }),
-      await start({ shardsInNetwork: 8, release: '0.40' })
-    ]
-    expect(older.pubsubTopics).to.have.length(8)
-    expect(newer.pubsubTopics).to.deep.equal([TOPIC])
+  it('relays only the given shards with automatic sharding', async () => {
+    expect((await start({ shardsInNetwork: 8 })).pubsubTopics).to.deep.equal([TOPIC])
   })
 
   it('stamps a pushed message whose timestamp is 0 or missing', async () => {
@@ -292,7 +299,7 @@ describe('the scripted reference node [slow]', () => {
       return decodeStoreQueryResponse(answer, 100).statusCode
     }
     expect([await ask(11), await ask(10, cursor), await ask(11, cursor)]).to.deep.equal([
-      200, 200, 300
+      200, 200, 400
     ])
   })
 

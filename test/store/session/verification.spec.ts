@@ -147,7 +147,7 @@ describe('StoreClient, validation of responses', () => {
 
   for (const direction of ['forward', 'backward'] as const) {
     it(`silently drops messages at timeEnd, however many, ${direction}`, async () => {
-      const archive = new Archive()
+      const archive = new Archive({ isEndExclusive: false })
       for (let index = 0; index < 12; index++) {
         archive.add(messageAt(5n, `end ${index}`), PUBSUB_TOPIC)
       }
