@@ -30,7 +30,7 @@ import { push } from '../helpers/push.ts'
 import { Resources } from '../helpers/resources.ts'
 import { NO_LIMITS } from './limits.ts'
 import { ReferenceNode, type ReferenceNodeOptions } from './reference-node.ts'
-import { RELEASES } from './releases.ts'
+import { RELEASES, REPEAT_ANSWERS } from './releases.ts'
 import { serveSync } from './sync.ts'
 
 const HOUR_NS = 3_600_000_000_000n
@@ -169,7 +169,56 @@ describe('the scripted reference node [slow]', () => {
     expect(await push(client, node.address, message)).to.include({ statusCode: 505 })
     await waitFor('the filter push', () => received.messages.length === 1)
     expect(await push(client, node.address, message)).to.include({ statusCode: 505 })
-    expect(node.archive.rows).to.have.length(1)
+    await push(client, node.address, encodeMessage({ payload: Uint8Array.of(7) }))
+    await waitFor('the next one', () => received.messages.at(-1)?.payload[0] === 7)
+    expect(received.messages).to.have.length(2)
+    expect(node.archive.rows).to.have.length(2)
+  })
+
+  for (const { release, statusCode } of REPEAT_ANSWERS) {
+    it(`answers ${statusCode} to a repeated push for two minutes: ${release}`, async () => {
+      let nowMs = Date.now()
+      const node = await start({ release, now: () => nowMs })
+      const client = await resources.client()
+      const message = encodeMessage()
+      const statuses: number[] = []
+      for (const waitMs of [0, 0, 119_999, 1]) {
+        nowMs += waitMs
+        statuses.push((await push(client, node.address, message)).statusCode)
+      }
+      expect(statuses).to.deep.equal([200, statusCode, statusCode, 200])
+    })
+  }
+
+  it('has seen a message once it has relayed it or received it by relay', async () => {
+    const options = { needsRelayPeer: true, limits: NO_LIMITS }
+    const [near, far] = [await start(options), await start(options)]
+    const client = await resources.client()
+    const message = encodeMessage()
+    expect(await push(client, near.address, message)).to.include({ statusCode: 505 })
+    await near.connect(far.address)
+    await waitFor(
+      'the relay',
+      async () => (await push(client, near.address, message)).statusCode === 200
+    )
+    await waitFor('its arrival', () => far.archive.rows.length === 1)
+    for (const { address } of [near, far]) {
+      expect(await push(client, address, message)).to.include({
+        statusCode: 420,
+        statusDesc: 'Dropping already-seen message'
+      })
+    }
+  })
+
+  it('answers 413 to a push that is too large, and 420 before 0.40', async () => {
+    const client = await resources.client()
+    const older = await start({ maxMessageBytes: 200, release: '0.39' })
+    const newer = await start({ maxMessageBytes: 200 })
+    const send = ({ address }: ReferenceNode, bytes: number) =>
+      push(client, address, encodeMessage({ payload: new Uint8Array(bytes) }))
+    expect(await send(older, 200)).to.include({ statusCode: 420 })
+    expect(await send(newer, 200)).to.include({ statusCode: 413, requestId: 'req-1' })
+    expect(await send(newer, 66_000)).to.include({ statusCode: 413, requestId: 'N/A' })
   })
 
   it('answers 420 to a proof that it has seen, also after a 505', async () => {
@@ -187,13 +236,13 @@ describe('the scripted reference node [slow]', () => {
     expect(await pushWith(2)).to.include({ statusCode: 505 })
   })
 
-  it('answers 420 if a message is too large or its proof fails, also after a restart', async () => {
+  it('refuses a message that is too large or whose proof fails, also after a restart', async () => {
     const first = await start({ maxMessageBytes: 200, checkProof: () => false })
     const second = await first.restart()
     resources.add(() => second.stop())
     const client = await resources.client()
     const large = encodeMessage({ payload: new Uint8Array(200) })
-    expect((await push(client, first.address, large)).statusDesc).to.include('maximum of 200')
+    expect((await push(client, first.address, large)).statusDesc).to.include('maximum of: 200')
     expect(await push(client, first.address, encodeMessage())).to.include({
       statusCode: 420,
       statusDesc: 'RLN validation failed'

@@ -5,6 +5,10 @@
 export interface Habits {
   /** Whether the store leaves out messages at the end time of a query. */
   readonly isEndExclusive: boolean
+  /** Whether a repeated push gets 420 "Dropping already-seen message", and not the 505 of a node without relay peers. */
+  readonly reportsSeen: boolean
+  /** Whether a push that is too large gets 413, and not 420. */
+  readonly reportsTooLarge: boolean
   /** Whether peers that do not answer a metadata request are disconnected. */
   readonly requiresMetadata: boolean
   /** Whether sync refuses transfers that are too large, or that no session asked for. */
@@ -17,12 +21,14 @@ export interface Habits {
 const CHANGES = {
   '0.38': {
     isEndExclusive: false,
+    reportsSeen: false,
+    reportsTooLarge: false,
     requiresMetadata: true,
     checksTransfers: false,
     syncLayout: 'topics'
   },
   '0.39': { isEndExclusive: true }, // from 0.39.1 on
-  '0.40': { checksTransfers: true, syncLayout: 'shards' },
+  '0.40': { reportsSeen: true, reportsTooLarge: true, checksTransfers: true, syncLayout: 'shards' },
   '0.41': { requiresMetadata: false },
   '0.42': {}
 } satisfies Record<string, Partial<Habits>> & { readonly '0.38': Habits }
@@ -33,6 +39,12 @@ export type Release = keyof typeof CHANGES
 export const RELEASES = Object.keys(CHANGES) as Release[]
 
 const DEFAULT_RELEASE: Release = '0.42'
+
+/** A release for each answer to a repeated push. */
+export const REPEAT_ANSWERS = [
+  { release: '0.39', statusCode: 505 },
+  { release: DEFAULT_RELEASE, statusCode: 420 }
+] as const
 
 export function habitsOf(release: Release = DEFAULT_RELEASE): Habits {
   const until = RELEASES.slice(0, RELEASES.indexOf(release) + 1)
