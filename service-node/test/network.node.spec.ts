@@ -283,6 +283,7 @@ describe('relay', () => {
       clusterId: CLUSTER,
       shards: [0],
       isSlow: true,
+      release: '0.38', // Its window is smaller than yamux assumes.
       limits: NO_LIMITS
     })
     resources.add(() => slow.stop())

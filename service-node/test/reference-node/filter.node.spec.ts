@@ -6,6 +6,7 @@ import { askFilter, takePushes } from '../helpers/filter.ts'
 import { CLUSTER, CONTENT_TOPIC, encodeMessage, TOPIC } from '../helpers/messages.ts'
 import { Resources } from '../helpers/resources.ts'
 import { ReferenceNode } from './reference-node.ts'
+import type { Release } from './releases.ts'
 
 /** A muxer whose flow-control windows do not grow. */
 const FIXED_WINDOWS = yamux({ streamOptions: { maxStreamWindowSize: 256 * 1024 } })
@@ -15,10 +16,10 @@ describe('filter at the scripted reference node [slow]', () => {
   afterEach(() => resources.release())
 
   /** Starts a node whose clock stands still, and a client that has subscribed at it. */
-  const start = async () => {
+  const start = async (release?: Release) => {
     const clock = { nowMs: 0 }
     const now = (): number => clock.nowMs
-    const node = await ReferenceNode.start({ clusterId: CLUSTER, shards: [0], now })
+    const node = await ReferenceNode.start({ clusterId: CLUSTER, shards: [0], release, now })
     resources.add(() => node.stop())
     const client = await resources.client({ clusterId: CLUSTER, muxers: [FIXED_WINDOWS] })
     const received = await takePushes(client)
@@ -27,21 +28,41 @@ describe('filter at the scripted reference node [slow]', () => {
     await ask()
     const [connection] = node.libp2p.getConnections()
     await waitFor('the end of identify and metadata', () => connection!.streams.length === 0)
+    const counts = { pushed: 0 }
     const publish = (count: number, bytes = 1): void => {
       for (let index = 0; index < count; index++) {
-        node.filter.push(TOPIC, CONTENT_TOPIC, encodeMessage({ payload: new Uint8Array(bytes) }))
+        const message = encodeMessage({ payload: new Uint8Array(bytes) })
+        node.filter.push(TOPIC, CONTENT_TOPIC, message, () => counts.pushed++)
       }
     }
     const untilReceived = (count: number) =>
       waitFor(`${count} pushes`, () => received.messages.length >= count)
-    return { clock, connection: connection!, received, ask, publish, untilReceived }
+    return { clock, connection: connection!, counts, received, ask, publish, untilReceived }
   }
 
   const makeTopics = (count: number, first = 0): string[] =>
     Array.from({ length: count }, (_, index) => `/app/1/${first + index}/proto`)
 
-  it('opens a stream for each push until one is negotiated, and then no more', async () => {
-    const { received, publish, untilReceived } = await start()
+  it('sends a burst on one stream, without waiting for its negotiation', async () => {
+    const { counts, received, publish, untilReceived } = await start()
+    publish(600)
+    await new Promise(process.nextTick)
+    expect([counts.pushed, received.streams.length]).to.deep.equal([600, 0])
+    await untilReceived(600)
+    expect(received.streams).to.have.length(1)
+  })
+
+  it('waits with a push that does not fit into the window', async () => {
+    const { counts, publish, untilReceived } = await start()
+    publish(1)
+    await untilReceived(1)
+    publish(2, 150_000)
+    expect(counts.pushed).to.equal(2)
+    await waitFor('the window', () => counts.pushed === 3)
+  })
+
+  it('before 0.41, opens a stream for each push until one is negotiated, and then no more', async () => {
+    const { received, publish, untilReceived } = await start('0.40')
     publish(100)
     await untilReceived(100)
     publish(100)
@@ -61,15 +82,15 @@ describe('filter at the scripted reference node [slow]', () => {
   })
 
   it('resets requests while 256 streams are open', async () => {
-    const { connection, ask, publish, untilReceived } = await start()
+    const { connection, ask, publish, untilReceived } = await start('0.40')
     publish(256)
     await untilReceived(256)
     expect(await ask({ type: 'ping' }).catch(() => 'reset')).to.equal('reset')
     expect(connection.status).to.equal('open')
   })
 
-  it('closes the connection when a push needs more than 256 streams', async () => {
-    const { connection, publish } = await start()
+  it('before 0.41, closes the connection when a push needs more than 256 streams', async () => {
+    const { connection, publish } = await start('0.40')
     publish(257)
     await waitFor('the end of the connection', () => connection.status !== 'open')
   })
@@ -88,7 +109,7 @@ describe('filter at the scripted reference node [slow]', () => {
     expect(lengths).to.deep.equal([1, 150_000, 150_000, 3])
   })
 
-  it('resets a stream whose queue exceeds 256,000 bytes, and opens another one', async () => {
+  it('resets a stream whose queue exceeds a window, and opens another one', async () => {
     const { connection, received, publish, untilReceived } = await start()
     publish(1)
     await untilReceived(1)
@@ -121,7 +142,15 @@ describe('filter at the scripted reference node [slow]', () => {
     }
     expect(await ask({ contentTopics: makeTopics(100) })).to.equal(503)
     expect(await ask({ contentTopics: makeTopics(99, 900) })).to.equal(200)
-    expect(await ask({ type: 'unsubscribe', contentTopics: makeTopics(1, 999) })).to.equal(404)
+  })
+
+  it('unsubscribes from the topics that a peer has, and answers 404 only if it has none', async () => {
+    const { ask } = await start()
+    const request = {
+      type: 'unsubscribe',
+      contentTopics: [...makeTopics(1), CONTENT_TOPIC]
+    } as const
+    expect([await ask(request), await ask(request)]).to.deep.equal([200, 404])
   })
 
   it('forgets a subscription five minutes after the last request', async () => {

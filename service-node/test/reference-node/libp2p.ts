@@ -20,12 +20,10 @@ import { tcp } from '@libp2p/tcp'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
 import { wakuGossipsub } from '../../src/relay/relay.ts'
+import { habitsOf, type Release } from './releases.ts'
 
 /** The largest message that the node relays by default. */
 export const MAX_MESSAGE_BYTES = 153_600
-
-/** The flow-control window of a stream. A peer that exceeds it is disconnected. */
-const WINDOW_BYTES = 256_000
 
 /** How long a slow node delays a window update. */
 const SLOW_MS = 50
@@ -45,6 +43,7 @@ export interface ReferenceLibp2pOptions {
   readonly privateKey?: PrivateKey | undefined
   readonly maxMessageBytes?: number | undefined
   readonly pubsubTopics: readonly string[]
+  readonly release?: Release | undefined
   /** Whether the node delays window updates. */
   readonly isSlow: boolean
 }
@@ -60,8 +59,10 @@ export async function createReferenceLibp2p({
   privateKey,
   maxMessageBytes = MAX_MESSAGE_BYTES,
   pubsubTopics,
+  release,
   isSlow
 }: ReferenceLibp2pOptions): Promise<ReferenceLibp2p> {
+  const { windowBytes } = habitsOf(release)
   return await createLibp2p({
     start: false,
     privateKey,
@@ -69,7 +70,10 @@ export async function createReferenceLibp2p({
     addresses: { listen: [`/ip4/${host}/tcp/${port}${hasOnlyTcp ? '' : '/ws'}`] },
     transports: [hasOnlyTcp ? tcp({ listenOpts: { noDelay: false } }) : webSocketsWithNagle],
     connectionEncrypters: [plainNoise],
-    streamMuxers: [() => strictYamux(isSlow), mplex({ disconnectThreshold: Infinity })],
+    streamMuxers: [
+      () => strictYamux(windowBytes, isSlow),
+      mplex({ disconnectThreshold: Infinity })
+    ],
     connectionGater: { denyDialMultiaddr: () => false },
     connectionMonitor: { enabled: false },
     connectionManager: { inboundConnectionThreshold: Infinity },
@@ -157,7 +161,7 @@ interface YamuxStream extends Stream {
   sendWindowUpdate(): void
 }
 
-function strictYamux(isSlow: boolean): StreamMuxerFactory {
+function strictYamux(windowBytes: number, isSlow: boolean): StreamMuxerFactory {
   const factory = yamux({ enableKeepAlive: false })()
   const create = factory.createStreamMuxer.bind(factory)
   return Object.assign(factory, {
@@ -165,23 +169,23 @@ function strictYamux(isSlow: boolean): StreamMuxerFactory {
       const muxer: StreamMuxer = create(connection)
       const seam = muxer as unknown as { _newStream(...init: unknown[]): YamuxStream }
       const newStream = seam._newStream.bind(seam)
-      seam._newStream = (...init) => strict(newStream(...init), isSlow)
+      seam._newStream = (...init) => strict(newStream(...init), windowBytes, isSlow)
       return muxer
     }
   })
 }
 
-function strict(stream: YamuxStream, isSlow: boolean): YamuxStream {
-  stream.recvWindow = WINDOW_BYTES
-  stream.recvWindowCapacity = WINDOW_BYTES
-  stream.maxStreamWindowSize = WINDOW_BYTES
+function strict(stream: YamuxStream, windowBytes: number, isSlow: boolean): YamuxStream {
+  stream.recvWindow = windowBytes
+  stream.recvWindowCapacity = windowBytes
+  stream.maxStreamWindowSize = windowBytes
   const update = stream.sendWindowUpdate.bind(stream)
   let isOpened = false
   stream.sendWindowUpdate = () => {
     if (!isOpened) {
       isOpened = true
       update()
-    } else if (stream.recvWindowCapacity > WINDOW_BYTES / 2) {
+    } else if (stream.recvWindowCapacity > windowBytes / 2) {
       return
     } else if (isSlow) {
       setTimeout(() => stream.status === 'open' && update(), SLOW_MS)

@@ -395,8 +395,8 @@ describe('the scripted reference node [slow]', () => {
     expect(toHex(answer)).to.equal(`${ranges}0201${time}${hash}00`)
   })
 
-  it('closes the connection when a peer exceeds its flow-control window', async () => {
-    const { address } = await start({ isSlow: true })
+  it('closes the connection when a peer exceeds the smaller flow-control window of 0.38', async () => {
+    const { address } = await start({ isSlow: true, release: '0.38' })
     const client = await resources.client()
     const connection = await client.dial(address)
     const sendPart = async (bytes: number): Promise<void> => {

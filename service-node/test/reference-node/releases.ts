@@ -9,6 +9,10 @@ export interface Habits {
   readonly reportsSeen: boolean
   /** Whether a push that is too large gets 413, and not 420. */
   readonly reportsTooLarge: boolean
+  /** The flow-control window of a stream. A peer that exceeds it is disconnected. */
+  readonly windowBytes: number
+  /** Whether filter keeps one push stream for each subscriber, and opens it without waiting for the negotiation. */
+  readonly keepsPushStream: boolean
   /** Whether peers that do not answer a metadata request are disconnected. */
   readonly requiresMetadata: boolean
   /** Whether sync refuses transfers that are too large, or that no session asked for. */
@@ -23,13 +27,15 @@ const CHANGES = {
     isEndExclusive: false,
     reportsSeen: false,
     reportsTooLarge: false,
+    windowBytes: 256_000,
+    keepsPushStream: false,
     requiresMetadata: true,
     checksTransfers: false,
     syncLayout: 'topics'
   },
-  '0.39': { isEndExclusive: true }, // from 0.39.1 on
+  '0.39': { isEndExclusive: true, windowBytes: 262_144 }, // from 0.39.1 on
   '0.40': { reportsSeen: true, reportsTooLarge: true, checksTransfers: true, syncLayout: 'shards' },
-  '0.41': { requiresMetadata: false },
+  '0.41': { keepsPushStream: true, requiresMetadata: false },
   '0.42': {}
 } satisfies Record<string, Partial<Habits>> & { readonly '0.38': Habits }
 

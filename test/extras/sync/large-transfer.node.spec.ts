@@ -35,6 +35,7 @@ describe('createSync with a peer that reads slowly', () => {
     const libp2p = await createReferenceLibp2p({
       host: '127.0.0.1',
       pubsubTopics: [PUBSUB_TOPIC],
+      release: '0.38', // Its window is smaller than yamux assumes.
       isSlow: false
     })
     await libp2p.handle(METADATA_PROTOCOL, async (stream) => {
