@@ -20,7 +20,7 @@ import { tcp } from '@libp2p/tcp'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
 import { wakuGossipsub } from '../../src/relay/relay.ts'
-import { habitsOf, type Release } from './releases.ts'
+import { agentOf, habitsOf, type Release } from './releases.ts'
 
 /** The largest message that the node relays by default. */
 export const MAX_MESSAGE_BYTES = 153_600
@@ -44,6 +44,7 @@ export interface ReferenceLibp2pOptions {
   readonly maxMessageBytes?: number | undefined
   readonly pubsubTopics: readonly string[]
   readonly release?: Release | undefined
+  readonly agent?: string | undefined
   /** Whether the node delays window updates. */
   readonly isSlow: boolean
 }
@@ -60,13 +61,14 @@ export async function createReferenceLibp2p({
   maxMessageBytes = MAX_MESSAGE_BYTES,
   pubsubTopics,
   release,
+  agent = agentOf(release),
   isSlow
 }: ReferenceLibp2pOptions): Promise<ReferenceLibp2p> {
   const { windowBytes } = habitsOf(release)
   return await createLibp2p({
     start: false,
     privateKey,
-    nodeInfo: { userAgent: 'logos-delivery' },
+    nodeInfo: { userAgent: agent },
     addresses: { listen: [`/ip4/${host}/tcp/${port}${hasOnlyTcp ? '' : '/ws'}`] },
     transports: [hasOnlyTcp ? tcp({ listenOpts: { noDelay: false } }) : webSocketsWithNagle],
     connectionEncrypters: [plainNoise],

@@ -28,7 +28,7 @@ export function penaliseRejoining(node: {
   const isEarly = (peerId: string): boolean =>
     !exempt.has(peerId) && node.now() - (leftAt.get(peerId) ?? -Infinity) < 60_000
   node.libp2p.addEventListener('peer:identify', ({ detail }) => {
-    if (detail.agentVersion === 'logos-delivery') {
+    if (detail.agentVersion?.startsWith('logos-delivery')) {
       exempt.add(detail.peerId.toString())
     }
   })

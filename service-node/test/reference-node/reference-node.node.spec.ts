@@ -395,6 +395,29 @@ describe('the scripted reference node [slow]', () => {
     expect(toHex(answer)).to.equal(`${ranges}0201${time}${hash}00`)
   })
 
+  it('answers a sync payload for other shards with an empty one', async () => {
+    const node = await start()
+    await serveSync(node)
+    const request = fromHex(`2a01070101${'00'.repeat(32)}`)
+    const client = await resources.client()
+    const answer = await client.request(node.address, RECONCILIATION_PROTOCOL, request)
+    expect(toHex(answer)).to.equal('2a0100')
+  })
+
+  for (const [release, status] of [
+    ['0.42', 'open'],
+    ['main', 'reset']
+  ] as const) {
+    it(`${status === 'reset' ? 'resets' : 'closes'} a sync stream whose payload it cannot read: ${release}`, async () => {
+      const node = await start({ release })
+      await serveSync(node)
+      const stream = await (await resources.client()).open(node.address, RECONCILIATION_PROTOCOL)
+      await lpStream(stream).write(Uint8Array.of(255))
+      await waitFor('the end of the stream', () => stream.remoteWriteStatus === 'closed')
+      expect(stream.status).to.equal(status)
+    })
+  }
+
   it('closes the connection when a peer exceeds the smaller flow-control window of 0.38', async () => {
     const { address } = await start({ isSlow: true, release: '0.38' })
     const client = await resources.client()

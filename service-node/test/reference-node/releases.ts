@@ -15,13 +15,22 @@ export interface Habits {
   readonly keepsPushStream: boolean
   /** Whether peers that do not answer a metadata request are disconnected. */
   readonly requiresMetadata: boolean
-  /** Whether sync refuses transfers that are too large, or that no session asked for. */
-  readonly checksTransfers: boolean
+  /** Whether the size of a sync transfer follows that of a message, and not a fixed 150 KiB. */
+  readonly allowsLargeTransfers: boolean
+  /** Whether sync compares only the recent part of a range that starts before its own. */
+  readonly splitsOldRanges: boolean
+  /**
+   * Whether sync finds out what it lacks and accepts nothing else. Such a node also waits for the peer's next payload before it sends
+   * messages, and answers a payload for other shards with an empty one.
+   */
+  readonly asksForMissing: boolean
+  /** Whether sync resets a stream whose payload it cannot read, instead of closing it. */
+  readonly resetsUnreadable: boolean
   /** The field that sync payloads start with. */
   readonly syncLayout: 'topics' | 'shards'
 }
 
-/** Each release lists only its changes. Add a new release at the end. */
+/** Each release lists only its changes. Add a new release before `main`, which is the development branch. */
 const CHANGES = {
   '0.38': {
     isEndExclusive: false,
@@ -30,13 +39,23 @@ const CHANGES = {
     windowBytes: 256_000,
     keepsPushStream: false,
     requiresMetadata: true,
-    checksTransfers: false,
+    allowsLargeTransfers: false,
+    splitsOldRanges: false,
+    asksForMissing: false,
+    resetsUnreadable: false,
     syncLayout: 'topics'
   },
   '0.39': { isEndExclusive: true, windowBytes: 262_144 }, // from 0.39.1 on
-  '0.40': { reportsSeen: true, reportsTooLarge: true, checksTransfers: true, syncLayout: 'shards' },
-  '0.41': { keepsPushStream: true, requiresMetadata: false },
-  '0.42': {}
+  '0.40': {
+    reportsSeen: true,
+    reportsTooLarge: true,
+    allowsLargeTransfers: true,
+    splitsOldRanges: true,
+    syncLayout: 'shards'
+  },
+  '0.41': { asksForMissing: true, keepsPushStream: true, requiresMetadata: false },
+  '0.42': {},
+  main: { resetsUnreadable: true }
 } satisfies Record<string, Partial<Habits>> & { readonly '0.38': Habits }
 
 export type Release = keyof typeof CHANGES
@@ -51,6 +70,11 @@ export const REPEAT_ANSWERS = [
   { release: '0.39', statusCode: 505 },
   { release: DEFAULT_RELEASE, statusCode: 420 }
 ] as const
+
+/** The name with which a release identifies itself. A nightly build states no version. */
+export function agentOf(release: Release = DEFAULT_RELEASE): string {
+  return `logos-delivery-${release === 'main' ? 'nightly' : `v${release}.0`}`
+}
 
 export function habitsOf(release: Release = DEFAULT_RELEASE): Habits {
   const until = RELEASES.slice(0, RELEASES.indexOf(release) + 1)

@@ -8,7 +8,9 @@ import {
   encodeSyncPayload,
   encodeTransfer,
   RECONCILIATION_PROTOCOL,
+  SYNC_PAYLOAD_LIMITS,
   type SyncId,
+  type SyncRange,
   TRANSFER_PROTOCOL
 } from 'waku-light/wire'
 import {
@@ -16,9 +18,13 @@ import {
   type ReferenceStep
 } from '../../../test/extras/sync/reference.ts'
 import type { ReferenceNode } from './reference-node.ts'
+import type { Habits } from './releases.ts'
 
-/** This many unrequested transfers in a row reset the stream. */
-const MAX_UNREQUESTED = 10
+interface Step extends ReferenceStep {
+  readonly isUnreadable?: boolean
+}
+
+const UNREADABLE: Step = { toSend: [], end: true, isUnreadable: true }
 
 /** Makes a node answer Waku Sync sessions in the payload layout of its release. It starts none itself. */
 export async function serveSync(node: ReferenceNode): Promise<void> {
@@ -35,15 +41,26 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
       contentTopic: message.contentTopic,
       pubsubTopic
     }))
-    const session = new ReferenceSession(entries, node.pubsubTopics)
+    const session = new ReferenceSession(entries, node.pubsubTopics, [], habits)
     const process = (payload: Uint8Array): ReferenceStep =>
-      session.process(skipOlder(payload, oldest, offered))
+      session.process(skipOlder(payload, oldest, habits, offered))
+    let heldBack: readonly SyncId[] = []
     for (let isOver = false; !isOver;) {
-      const { reply, toSend, end } = answer(node, process, (await frames.read()).subarray())
+      const { reply, toSend, end, isUnreadable } = answer(
+        node,
+        process,
+        (await frames.read()).subarray()
+      )
+      if (isUnreadable && habits.resetsUnreadable) {
+        stream.abort(new Error('cannot read the payload'))
+        return
+      }
       if (reply !== undefined) {
         await frames.write(reply)
       }
-      await transfer(node, connection, toSend)
+      const mustWait = habits.asksForMissing && !end
+      await transfer(node, connection, mustWait ? heldBack : [...heldBack, ...toSend])
+      heldBack = mustWait ? toSend : []
       isOver = end
     }
     await stream.close()
@@ -51,22 +68,19 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
   await libp2p.handle(TRANSFER_PROTOCOL, async (stream) => {
     const frames = lpStream(stream)
     try {
-      for (let unrequested = 0; unrequested < MAX_UNREQUESTED;) {
+      for (;;) {
         const { message, pubsubTopic } = decodeTransfer(
           (await frames.read()).subarray(),
           transferLimit(node)
         )
-        if (habits.checksTransfers && messageSizeBytes(message) > node.maxMessageBytes) {
+        if (habits.allowsLargeTransfers && messageSizeBytes(message) > node.maxMessageBytes) {
           break
         }
-        if (habits.checksTransfers && !offered.has(toHex(messageHash(pubsubTopic, message)))) {
-          unrequested++
-        } else {
-          unrequested = 0
+        if (!habits.asksForMissing || offered.has(toHex(messageHash(pubsubTopic, message)))) {
           archive.add(message, pubsubTopic)
         }
       }
-      stream.abort(new Error('unwanted transfers'))
+      stream.abort(new Error('the message is too large'))
     } catch {
       await stream.close() // the peer is done, or sent an invalid payload
     }
@@ -74,14 +88,31 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
 }
 
 /** Turns the ranges that end before `oldest` into skips, and adds the items of the others to `offered`. */
-function skipOlder(bytes: Uint8Array, oldest: bigint, offered: Set<string>): Uint8Array {
+function skipOlder(
+  bytes: Uint8Array,
+  oldest: bigint,
+  { splitsOldRanges }: Habits,
+  offered: Set<string>
+): Uint8Array {
   const payload = decodeSyncPayload(bytes)
   if (typeof payload === 'string') {
     return bytes
   }
-  const ranges = payload.ranges.map((range) =>
-    range.upper < oldest ? { ...range, type: 'skip' as const } : range
-  )
+  const ranges = payload.ranges.flatMap((range): SyncRange[] => {
+    if (range.upper < oldest || (splitsOldRanges && range.upper === oldest && !range.upperHash)) {
+      return [{ ...range, type: 'skip' }]
+    }
+    if (!splitsOldRanges || range.type === 'skip' || range.lower >= oldest) {
+      return [range]
+    }
+    const items = range.type === 'item-set' && {
+      items: range.items.filter(({ timestamp }) => timestamp >= oldest)
+    }
+    return [
+      { type: 'skip', lower: range.lower, upper: oldest },
+      { ...range, ...items, lower: oldest }
+    ]
+  })
   for (const { hash } of ranges.flatMap((range) =>
     range.type === 'item-set' ? range.items : []
   )) {
@@ -95,7 +126,7 @@ function answer(
   { habits, pubsubTopics, options }: ReferenceNode,
   process: (payload: Uint8Array) => ReferenceStep,
   payload: Uint8Array
-): ReferenceStep {
+): Step {
   try {
     if (habits.syncLayout === 'topics') {
       return process(payload)
@@ -103,7 +134,9 @@ function answer(
     const { clusterId, shards } = options
     const header = Uint8Array.of(clusterId, shards.length, ...shards)
     if (!header.every((byte, index) => payload[index] === byte)) {
-      return { toSend: [], end: true }
+      const other = decodeSyncPayload(payload, SYNC_PAYLOAD_LIMITS, 'spec')
+      const hasRanges = typeof other !== 'string' && other.ranges.length > 0
+      return { toSend: [], end: true, ...(habits.asksForMissing && hasRanges && { reply: header }) }
     }
     // The layouts differ only in the header before the ranges. The older header includes the start time, 0.
     const topics = pubsubTopics.map((topic) => [topic.length, ...new TextEncoder().encode(topic)])
@@ -113,12 +146,12 @@ function answer(
     const reply = step.reply?.subarray(olderHeader.length)
     return { ...step, ...(reply && { reply: Uint8Array.of(...header, ...reply) }) }
   } catch {
-    return { toSend: [], end: true }
+    return UNREADABLE
   }
 }
 
 function transferLimit({ habits, maxMessageBytes }: ReferenceNode): { maxBytes?: number } {
-  return habits.checksTransfers ? { maxBytes: maxMessageBytes + 1024 } : {}
+  return habits.allowsLargeTransfers ? { maxBytes: maxMessageBytes + 1024 } : {}
 }
 
 /** Sends the messages that a peer lacks, each in a frame. */

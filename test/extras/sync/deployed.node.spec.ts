@@ -75,7 +75,7 @@ describe('at the model of the reference node', () => {
     expect(await sync.syncNow()).to.include({ outcome: 'in-sync' })
   })
 
-  for (const release of ['0.39', '0.41'] as const) {
+  for (const release of ['0.39', '0.40', '0.42'] as const) {
     it(`sync does not claim the hours that ${release} skips`, async () => {
       const messages = [3 * 3_600, 60].flatMap((ago) => makeMessages(2, { pubsubTopic }, ago))
       const { sync } = await start({ release }, messages, { pubsubTopics: [pubsubTopic] })

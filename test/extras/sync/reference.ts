@@ -1,7 +1,8 @@
 // Models the reference node's side of a session, including its quirks: it includes both ends of a
 // range, chooses its reply by counts that ignore the filter, splits time into eight parts, drops
-// ranges that are too narrow to split, treats an unknown content topic as no filter, and does not
-// find out which messages it lacks.
+// ranges that are too narrow to split, treats an unknown content topic as no filter, and before
+// 0.41 does not find out which messages it lacks. It speaks the payload layout of 0.37 to 0.39, so
+// it behaves as those do by default. The simulator translates the later layout.
 import { toHex } from 'waku-light/message'
 import { decodeSyncPayload, encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import {
@@ -30,6 +31,8 @@ interface Slice {
 export class ReferenceNode {
   readonly threshold: number = 100
   readonly partitions: bigint = 8n
+  /** Whether it leaves a range that it has nothing of unreconciled, so that the peer lists it. */
+  readonly #asksForMissing: boolean
   readonly #entries: readonly Entry[]
   readonly pubsubTopics: readonly string[]
   readonly contentTopics: readonly string[]
@@ -37,8 +40,10 @@ export class ReferenceNode {
   constructor(
     entries: Iterable<Entry>,
     pubsubTopics: readonly string[] = [],
-    contentTopics: readonly string[] = []
+    contentTopics: readonly string[] = [],
+    { asksForMissing = false } = {}
   ) {
+    this.#asksForMissing = asksForMissing
     this.pubsubTopics = pubsubTopics
     this.contentTopics = contentTopics
     this.#entries = [...entries].sort(compareSyncIds)
@@ -88,7 +93,7 @@ export class ReferenceNode {
         return [skip]
       }
       return isOutside || entries.length <= this.threshold
-        ? [itemSet(bounds, isOutside ? [] : mine, isOutside)]
+        ? [itemSet(bounds, isOutside ? [] : mine, isOutside && !this.#asksForMissing)]
         : this.#split(bounds, filter)
     }
     if (isOutside) {
@@ -114,7 +119,7 @@ export class ReferenceNode {
       const mine = entries.filter(filter)
       ranges.push(
         isOutside || entries.length <= this.threshold
-          ? itemSet(bounds, isOutside ? [] : mine, isOutside)
+          ? itemSet(bounds, isOutside ? [] : mine, isOutside && !this.#asksForMissing)
           : { ...bounds, type: 'fingerprint', fingerprint: this.#fingerprint(mine) }
       )
       start = bounds.upper
