@@ -295,6 +295,23 @@ describe('the scripted reference node [slow]', () => {
     expect(node.counts.evictions).to.equal(1)
   })
 
+  it('refuses the relay stream of one peer too many, and disconnects it after a minute', async () => {
+    let nowMs = Date.now()
+    const node = await start({ limits: { relayPeers: 1 }, now: () => nowMs })
+    const [first, second] = [await start(), await start()]
+    const relayPeers = () => node.libp2p.services.pubsub.getSubscribers(TOPIC).map(String)
+    await first.connect(node.address)
+    await waitFor('the first peer', () => relayPeers().length === 1)
+    const client = await (await resources.client()).dial(node.address)
+    await second.connect(node.address)
+    await waitFor('the end of its connection', () => {
+      nowMs += 1_000
+      return second.libp2p.getConnections().length === 0
+    })
+    expect(relayPeers()).to.deep.equal([first.peerId])
+    expect(client.status).to.equal('open')
+  })
+
   it('relays a push for a shard that only a peer serves, and does not store it', async () => {
     const [near, far] = [await start({ shards: [1] }), await start()]
     const client = await resources.client()
