@@ -118,7 +118,8 @@ exports.PARTS = [
       'retention-bytes',
       'store-query',
       'store-reference',
-      'sync'
+      'sync',
+      'sync-reference'
     ]
   },
   {
