@@ -67,6 +67,7 @@ exports.PARTS = [
       'migrate-entry',
       'no-locks',
       'outbox',
+      'repeated-pushes',
       'storage',
       'tabs'
     ]

@@ -10,6 +10,7 @@ import {
   ReferenceNode,
   type ReferenceNodeOptions
 } from '../../../../service-node/test/reference-node/reference-node.ts'
+import { REPEAT_ANSWERS } from '../../../../service-node/test/reference-node/releases.ts'
 import { collect } from '../../../helpers/collect.ts'
 import { isLong } from '../../../helpers/property.ts'
 import { sideBySide } from '../../../helpers/side-by-side.ts'
@@ -99,34 +100,36 @@ describe('a busy node [slow]', () => {
     expect([proofs, server.archive.rows.length]).to.deep.equal([22, 22])
   })
 
-  for (const hasProver of [false, true]) {
-    it(`says that a stored message was not relayed${hasProver ? ', and blames no membership' : ''}`, async (resources) => {
-      const checkProof = hasProver ? () => true : undefined
-      const { node } = await setUp(resources, { needsRelayPeer: true, checkProof })
-      let proofs = 0
-      const proof = hasProver ? () => Uint8Array.of(++proofs) : undefined
-      const pushed = await new LightPushClient(node).push(
-        { contentTopic: '/busy/1/other/json', payload: encode(1) },
-        { proof }
-      )
-      expect(pushed).to.include({ status: 'unknown' }).and.to.not.have.property('hint')
-      expect(pushed.error).to.include({ statusCode: 505 })
-      const chat = await openChannel(contentTopic, {
-        codec: json(),
-        proof,
-        connect: async () => node
+  for (const { release } of REPEAT_ANSWERS) {
+    for (const hasProver of [false, true]) {
+      it(`says that a stored message was not relayed${hasProver ? ', and blames no membership' : ''}: ${release}`, async (resources) => {
+        const checkProof = hasProver ? () => true : undefined
+        const { node } = await setUp(resources, { release, needsRelayPeer: true, checkProof })
+        let proofs = 0
+        const proof = hasProver ? () => Uint8Array.of(++proofs) : undefined
+        const pushed = await new LightPushClient(node).push(
+          { contentTopic: '/busy/1/other/json', payload: encode(1) },
+          { proof }
+        )
+        expect(pushed).to.include({ status: 'unknown' }).and.to.not.have.property('hint')
+        expect(pushed.error).to.include({ statusCode: 505 })
+        const chat = await openChannel(contentTopic, {
+          codec: json(),
+          proof,
+          connect: async () => node
+        })
+        resources.add(() => chat.close())
+        await chat.send('hello')
+        await chat.flush()
+        await sleep(3_000) // The outbox finishes after the list shows the message.
+        expect(chat.messages.map(({ status, reason }) => [status, reason])).to.deep.equal([
+          [
+            'stored',
+            'the node has no relay peers, so clients of other nodes may not receive the message'
+          ]
+        ])
+        expect(proofs).to.equal(hasProver ? 2 : 0)
       })
-      resources.add(() => chat.close())
-      await chat.send('hello')
-      await chat.flush()
-      await sleep(3_000) // The outbox finishes after the list shows the message.
-      expect(chat.messages.map(({ status, reason }) => [status, reason])).to.deep.equal([
-        [
-          'stored',
-          'the node has no relay peers, so clients of other nodes may not receive the message'
-        ]
-      ])
-      expect(proofs).to.equal(hasProver ? 2 : 0)
-    })
+    }
   }
 })
