@@ -28,8 +28,6 @@ export interface ReadPolicy {
   readonly needs?: 'any' | 'working' | 'first' | undefined
   /** True if a page takes the messages of one node and hardly waits for the other, because its reader catches up on that by hash. */
   readonly isHasty?: boolean
-  /** Gets each node that the result of `page` lacks. */
-  readonly onMissing?: (node: MissingNode) => void
   /** Gets each message that a decoded page has delivered or skipped. */
   readonly onPassed?: (message: StoredMessage) => void
   /** The node to ask first. Its answers do not change the ranking. */

@@ -4,10 +4,11 @@ import { isUnsupported } from '../../base/lib/verdict.ts'
 import { compareAnchors } from '../../base/message/anchor.ts'
 import { onConnect } from '../../base/peers/on-connect.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
-import { type MissingNode, WORKING_NODES } from '../../base/peers/read-policy.ts'
+import { WORKING_NODES } from '../../base/peers/read-policy.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { isFinal } from '../follow/follow.ts'
 import type { Entry } from '../follow/ledger.ts'
+import { nameMissing, type WithMissing } from '../model/page.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 import type { ClientReader } from '../store-client.ts'
 import type { ListPage, PagePlace } from './feed-list.ts'
@@ -32,8 +33,8 @@ export async function readPage<T>(request: PageRequest<T>): Promise<ListPage<T>>
   const { store, place, running, onError } = request
   for (let failures = 0, { isPatient } = request; ;) {
     try {
-      const missing: MissingNode[] = []
-      const page = await askPage({ ...request, isPatient }, missing)
+      const page = await askPage({ ...request, isPatient })
+      const { missing = [] } = page
       running.throwIfAborted()
       // If the history of the nodes that have answered starts after the place, the page would leave a hole.
       const needed = startsAfter(page, place.after ?? place.around) ? missing : []
@@ -43,7 +44,7 @@ export async function readPage<T>(request: PageRequest<T>): Promise<ListPage<T>>
       } else if (first) {
         throw createOutageError([{ peerId: first.peerId, error: first.error }])
       } else {
-        return page
+        return nameMissing(page)
       }
     } catch (error) {
       if (running.aborted || isFinal(error)) {
@@ -55,7 +56,7 @@ export async function readPage<T>(request: PageRequest<T>): Promise<ListPage<T>>
   }
 }
 
-async function askPage<T>(request: PageRequest<T>, missing: MissingNode[]): Promise<ListPage<T>> {
+async function askPage<T>(request: PageRequest<T>): Promise<WithMissing<ListPage<T>>> {
   const { store, criteria, codec, pageSize: size, place, isPatient, strategy } = request
   const [dropped, entries]: [string[], Entry[]] = [[], []]
   const page = await store.page(criteria, {
@@ -65,7 +66,7 @@ async function askPage<T>(request: PageRequest<T>, missing: MissingNode[]): Prom
     signal: request.running.signal,
     strategy,
     onProgress({ type, detail }) {
-      // `missingPeerIds` names neither a node that forbids reading, nor a third one that `sources` reads.
+      // `missing` names neither a node that forbids reading, nor a third one that `sources` reads.
       if (type === 'store:peer-failed' && !isUnsupported(detail.error)) {
         dropped.push(detail.peerId)
       }
@@ -73,11 +74,10 @@ async function askPage<T>(request: PageRequest<T>, missing: MissingNode[]): Prom
     timeoutMs: isPatient ? Infinity : undefined,
     policy: {
       ...(isPatient ? WORKING_NODES : { isHasty: true }),
-      onMissing: (node) => missing.push(node),
       onPassed: (message) => entries.push(message)
     }
   })
-  const lacks = [...new Set([...(page.missingPeerIds ?? []), ...dropped])]
+  const lacks = [...new Set([...(page.missing ?? []).map(({ peerId }) => peerId), ...dropped])]
   return { ...page, place, entries, lacks }
 }
 

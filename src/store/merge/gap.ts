@@ -4,7 +4,7 @@ import { wallNow } from '../../base/lib/async/clock.ts'
 import { FirstNodeError } from '../../base/peers/first-node-error.ts'
 import type { MissingNode } from '../../base/peers/read-policy.ts'
 import { hasErrorCode, IncompleteHistoryError } from '../../errors.ts'
-import { type MessagePage, nameMissing, toUnverifiable } from '../model/page.ts'
+import { type MessagePage, toUnverifiable } from '../model/page.ts'
 import { decodePosition, encodePosition, type Gap } from '../model/position.ts'
 import type { WalkInit } from '../walk/strategy.ts'
 import { needsFirst } from './grace.ts'
@@ -48,7 +48,7 @@ export function trackGap(
             page.position,
             page.completeness === 'more' ? wallNow() + RETRY_MS : 0
           )
-          before = { ...toUnverifiable(page), ...nameMissing(page.missing), position }
+          before = { ...toUnverifiable(page), position }
         } else {
           before = page
         }

@@ -48,7 +48,7 @@ export interface MessagePage {
    * query then ends as `unverifiable`. Absent if the first two nodes of each shard have answered.
    */
   readonly missingPeerIds?: readonly string[] | undefined
-  /** The same nodes, with the reasons. @internal */
+  /** How pages name those nodes inside the library, see {@link nameMissing}. @internal */
   readonly missing?: readonly MissingNode[] | undefined
   /**
    * Set once it is known that the walk will end as `unverifiable`, unless only messages after its last page are in doubt.
@@ -66,11 +66,26 @@ export interface MessagePage {
   readonly protocol: string
 }
 
-/** Returns the public field for the nodes that a page lacks. */
-export function nameMissing(
-  nodes: readonly MissingNode[] = []
-): Pick<MessagePage, 'missingPeerIds'> {
-  return nodes.length > 0 ? { missingPeerIds: [...new Set(nodes.map(({ peerId }) => peerId))] } : {}
+/** A page as the library's own readers get it. */
+export type WithMissing<Page> = Page & { readonly missing?: readonly MissingNode[] | undefined }
+
+/** Prepares a page for an app, which gets only the ids of the nodes that it lacks. */
+export function nameMissing<Page extends object>(page: WithMissing<Page>): Page {
+  if (page.missing === undefined) {
+    return page
+  }
+  const { missing, ...others } = page
+  const missingPeerIds = [...new Set(missing.map(({ peerId }) => peerId))]
+  return { ...others, ...(missing.length > 0 && { missingPeerIds }) } as Page
+}
+
+/** {@link nameMissing} for each page of a walk. */
+export async function* nameEachMissing(
+  pages: AsyncIterable<MessagePage>
+): AsyncGenerator<MessagePage> {
+  for await (const page of pages) {
+    yield nameMissing(page)
+  }
 }
 
 /** Marks a page of a walk that will end as `unverifiable`. */

@@ -5,7 +5,7 @@ import type { DecodedMessage, Skipped } from '../../base/message/decoded-message
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
 import { type PlainRejectedEntry, toPlainRejected } from '../model/decoded-query-page.ts'
-import { nameMissing } from '../model/page.ts'
+import type { WithMissing } from '../model/page.ts'
 import { placeAt } from '../model/place.ts'
 import {
   type HistoryPage,
@@ -77,7 +77,7 @@ export async function readDecodedPage(
   init: HistoryPageInit,
   decoder: MessageDecoder,
   onPassed?: (message: StoredMessage) => void
-): Promise<DecodedPage> {
+): Promise<WithMissing<DecodedPage>> {
   const { size, target } = init
   const first = await readHistoryPage(init)
   const pages = [first]
@@ -156,7 +156,7 @@ export async function readDecodedPage(
     start,
     end,
     completeness: (pages.find((page) => page.completeness !== 'complete') ?? first).completeness,
-    ...nameMissing(init.missing),
+    missing: pages.flatMap(({ missing = [] }) => missing),
     mayHaveExpired: first.mayHaveExpired,
     rejected: pages.flatMap((page) => page.rejected).map(toPlainRejected),
     ...decoder.skipped
