@@ -60,6 +60,7 @@ export function createPeer(node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex
     lacksService: false,
     isFailing: false,
     isUnresponsive: false,
+    dialRefusal: undefined,
     isRedialing: false,
     isDownloading: false,
     reachedAtMs: -Infinity,

@@ -10,6 +10,7 @@ import {
   type DecodedPage,
   type FeedOptions,
   type FeedState,
+  type MessagePage,
   type PageOptions,
   parallel,
   StoreClient,
@@ -19,8 +20,10 @@ import {
 } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failureOf } from '../helpers/collect.ts'
+import { runs, seed } from '../helpers/property.ts'
 import { FAULTS, HISTORY, ROOM, Setting } from './bad-nodes.ts'
 import { NETWORK } from './network.ts'
+import { Random } from './random.ts'
 import { TOPICS } from './unequal-scenario.ts'
 import type { WorldInit } from './world.ts'
 
@@ -453,6 +456,156 @@ describe('several listed nodes, in a simulation', () => {
     })
   })
 
+  describe('a long read', () => {
+    /** Reads ten messages at a time, and lets things happen after some of the pages. */
+    async function read(store: StoreClient, steps: Record<number, () => unknown>) {
+      const pages: MessagePage[] = []
+      for await (const page of store.queryPages(HISTORY, { pageLimit: 10 })) {
+        await steps[pages.push(page)]?.()
+      }
+      return pages
+    }
+
+    for (const forMs of [300, 2_000, 7_900]) {
+      it(`misses no node if both refuse connections for ${forMs} ms`, async () => {
+        const { world, store, run } = await start([ALL, ALL])
+        const fail = () => [0, 1].forEach((node) => FAULTS.down(world, node, forMs))
+        expect(summarize(await run(read(store, { 3: fail })))).to.equal('130 complete')
+      })
+    }
+
+    for (const node of [0, 1]) {
+      it(`outlasts a restart of node ${node + 1}, and then of the other one${tagOf(node)}`, async () => {
+        const { world, store, run } = await start([ALL, ALL])
+        const pages = await run(
+          read(store, {
+            2: () => FAULTS.down(world, node, 3_000),
+            4: () => world.clock.sleep(5_000),
+            5: () => world.clock.sleep(1_000), // That page has had the node probed.
+            8: () => FAULTS.down(world, 1 - node, OUTAGE_MS)
+          })
+        )
+        expect(summarize(pages)).to.equal('130 unverifiable')
+        expect(pages[6]!.missingPeerIds).to.equal(undefined)
+      })
+
+      it(`does not wait for node ${node + 1} if that refuses connections${tagOf(node)}`, async () => {
+        const { missingWithin } = await start([ALL, ALL], {}, (world) =>
+          FAULTS.down(world, node, OUTAGE_MS)
+        )
+        expect(await missingWithin(0, 800)).to.deep.equal([node])
+      })
+    }
+
+    it('misses no node if the first refuses connections for 300 ms', async () => {
+      const { world, store, run } = await start([ALL, ALL])
+      const fail = () => FAULTS.down(world, 0, 300)
+      expect(summarize(await run(read(store, { 3: fail })))).to.equal('130 complete')
+    })
+
+    it('gives up after eight seconds and one more dial if both refuse, also if they have for long', async () => {
+      const { world, store, run } = await start([ALL, ALL])
+      await run(store.count(HISTORY))
+      FAULTS.down(world, 0, OUTAGE_MS)
+      FAULTS.down(world, 1, OUTAGE_MS)
+      for (const name of ['count', 'count', 'has', 'count'] as const) {
+        const calling = () => STRICT_CALLS[name](store, {}).next()
+        const ms = await setting.time(() => failureOf('ERR_NO_USABLE_PEER', calling))
+        expect(ms).to.be.within(8_000, 10_500)
+      }
+    })
+
+    for (const name of ['queryHashes', 'lookup'] as const) {
+      it(`lets ${name} make up for what it has missed at the first node`, async () => {
+        const { world, network, store, run, requestsTo } = await start([ALL, without(60, 120)])
+        const absent = Array.from({ length: 400 }, (_, index) =>
+          new Uint8Array(32).fill(index, index >> 8)
+        )
+        const hashes = [...absent, ...setting.hashes]
+        const messages =
+          name === 'lookup' ? store.lookup(hashes) : store.queryHashes(HISTORY, { pageLimit: 10 })
+        for (let count = 0; count < 90; count++) {
+          await run(messages.next())
+        }
+        network.delaysMs.set(1, 1_500) // So the read outlasts the outage.
+        FAULTS.down(world, 0, 2_500)
+        expect(await run(collect(messages))).to.have.length(40)
+        const pageCount = name === 'lookup' ? 6 : 13
+        expect(requestsTo(0).length).to.be.within(pageCount, pageCount + 3) // It doesn't start again.
+      })
+    }
+
+    it('does not wait for a busy node when it resumes from a position that lacks it [slow]', async () => {
+      const { world, store, run } = await start([ALL, newest(30)])
+      FAULTS.busy(world, 0, OUTAGE_MS)
+      const { position } = (await run(walk(store))).at(-1)!
+      expect(await setting.time(() => walk(store, { position }))).to.be.below(4_000)
+    })
+
+    const READS = {
+      query: (store) => store.query(HISTORY, { pageLimit: 10 }),
+      'query backward': (store) => store.query(HISTORY, { pageLimit: 7, direction: 'backward' }),
+      parallel: (store) => store.query(HISTORY, { pageLimit: 5, strategy: parallel(3) }),
+      sources: (store) => store.query(HISTORY, { pageLimit: 10, strategy: sources(2) }),
+      queryHashes: (store) => store.queryHashes(HISTORY, { pageLimit: 10 }),
+      lookup: (store) => store.lookup(setting.hashes),
+      async *queryPages(store) {
+        for await (const page of store.queryPages(HISTORY, { pageLimit: 10 })) yield* page.messages
+      }
+    } satisfies Record<string, (store: StoreClient) => AsyncIterable<{ messageHash: Uint8Array }>>
+
+    for (let one = seed; one < seed + runs(200); one++) {
+      it(`delivers what both nodes have, if one of them is up at each moment (seed ${one}) [long]`, async () => {
+        const random = new Random(one)
+        const histories = [0, 1].map(() => random.pick([ALL, ALL, without(30, 45), newest(100)]))
+        const { world, store, run } = await start(histories)
+        const name = random.pick(Object.keys(READS) as (keyof typeof READS)[])
+        await run(store.count(HISTORY, { limit: 1 }))
+        let isOver = false
+        const takeTurns = async () => {
+          while (!isOver) {
+            await world.clock.sleep(random.pick([1, 40, 300, 2_000]))
+            const forMs = random.pick([100, 700, 3_000, 12_000])
+            FAULTS[random.pick(['down', 'down', 'silent', 'busy'])](
+              world,
+              random.integer(0, 1),
+              forMs
+            )
+            await world.clock.sleep(forMs)
+          }
+        }
+        const hashes: string[] = []
+        const read = async () => {
+          for await (const { messageHash } of READS[name](store)) {
+            hashes.push(toHex(messageHash))
+            await world.clock.sleep(random.chance(0.05) ? random.integer(0, 4_000) : 0)
+          }
+        }
+        takeTurns().catch(expect.fail)
+        const error = await world.waitFor(
+          read().catch((reason) => reason),
+          600_000
+        )
+        isOver = true
+        const shared = setting.hashes.filter((_, index) => histories.every((has) => has(index)))
+        expect(hashes, `${name}: ${error}`).to.include.members(shared.map(toHex))
+        expect(new Set(hashes).size).to.equal(hashes.length)
+        if (error !== undefined) {
+          expect(error.message).to.include('the first listed node')
+        } else if (name !== 'queryPages') {
+          const first = setting.hashes.filter((_, index) => histories[0]!(index))
+          expect(hashes, name).to.include.members(first.map(toHex))
+        }
+      })
+    }
+
+    it('gets messages from both nodes only while they differ', async () => {
+      const { store, run, requestsTo } = await start([without(129, 130), ALL])
+      expect(summarize(await run(read(store, {})))).to.equal('130 complete')
+      expect([0, 1].flatMap(requestsTo).filter(({ isPage }) => isPage)).to.have.length(14)
+    })
+  })
+
   describe('page and queryPages', () => {
     for (const node of [0, 1]) {
       for (const fault of ['hung', 'silent', 'down', 'busy'] as const) {
@@ -590,7 +743,7 @@ describe('several listed nodes, in a simulation', () => {
               FAULTS[fault](world, node, 30_000)
             )
             const expected = node === 0 ? thrownAfter(name, 30) : '30'
-            for (const maxMs of [4_500, node === 0 ? 2_000 : 1_000]) {
+            for (const maxMs of [fault === 'busy' ? 12_500 : 4_500, node === 0 ? 2_000 : 1_000]) {
               const calling = call(name, store)
               expect(await setting.time(() => calling)).to.be.below(maxMs)
               expect(await calling).to.equal(expected)
@@ -616,12 +769,36 @@ describe('several listed nodes, in a simulation', () => {
         })
       }
 
-      it('waits for a first node with a rate limit [slow]', async () => {
-        const { world, store, run } = await start([ALL, newest(30)])
-        const limit = { service: 'store', by: 'count', perTenSeconds: 0, forMs: 1_000 } as const
-        world.apply({ kind: 'refusal', nodes: [0], ...limit })
-        expect(await run(call(name, store))).to.equal('130')
-      })
+      for (const node of [0, 1]) {
+        it(`waits in each spell in which node ${node + 1} says 429 for 11 s, also beside pages${tagOf(node)}`, async () => {
+          const histories = node === 0 ? [ALL, newest(30)] : [newest(30), ALL]
+          const { world, store, run, missingWithin } = await start(histories)
+          FAULTS.busy(world, node, 11_000)
+          expect(await run(call(name, store))).to.equal('130')
+          await world.clock.pass(5_000)
+          FAULTS.busy(world, node, 11_000)
+          for (let count = 0; count < 16; count++) {
+            expect(await missingWithin(0, 400)).to.deep.equal([node])
+            await world.clock.pass(100)
+          }
+          expect(await run(call(name, store))).to.equal('130')
+        })
+      }
+
+      for (const forMs of [300, 1_600, 3_600, 7_900]) {
+        it(`misses no node if both refuse connections for ${forMs} ms${forMs === 3_600 ? '' : ' [slow]'}`, async () => {
+          const { world, store, run } = await start([without(30, 70), without(70, 110)])
+          await run(store.count(HISTORY, { limit: 1 }))
+          for (const earlierMs of [-50, 200]) {
+            const calling = world.clock.sleep(50 + earlierMs).then(() => call(name, store))
+            await world.clock.pass(50)
+            FAULTS.down(world, 0, forMs)
+            FAULTS.down(world, 1, forMs)
+            expect(await run(calling)).to.equal('130')
+            await world.clock.pass(70_000)
+          }
+        })
+      }
     })
   }
 

@@ -12,6 +12,7 @@ export function createStorePeer(peerId: string): ServicePeer {
     lacksService: false,
     isFailing: false,
     isUnresponsive: false,
+    dialRefusal: undefined,
     isRedialing: false,
     isDownloading: false,
     reachedAtMs: -Infinity,

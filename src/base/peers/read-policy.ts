@@ -22,12 +22,13 @@ export interface ReadPolicy {
    * Which of the first two listed nodes the call needs. By default it reads both, but does not wait long for either.
    *
    * - `any`: reads one node, whichever answers.
-   * - `working`: waits for a slow node, and goes on without one that is down.
-   * - `first`: also throws at the end if the first one is down.
+   * - `working`: waits for a slow or busy node, and goes on without one that is down.
+   * - `willing`: the same, but it soon goes on without one that answers "too many requests".
+   * - `first`: as `working`, but it throws at the end if the first one is down.
    */
-  readonly needs?: 'any' | 'working' | 'first' | undefined
+  readonly needs?: 'any' | 'working' | 'willing' | 'first' | undefined
   /** True if a page takes the messages of one node and hardly waits for the other, because its reader catches up on that by hash. */
-  readonly isHasty?: boolean
+  readonly takesFirstAnswer?: boolean
   /** Gets each message that a decoded page has delivered or skipped. */
   readonly onPassed?: (message: StoredMessage) => void
   /** The node to ask first. Its answers do not change the ranking. */

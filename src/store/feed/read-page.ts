@@ -73,7 +73,7 @@ async function askPage<T>(request: PageRequest<T>): Promise<WithMissing<ListPage
     },
     timeoutMs: isPatient ? Infinity : undefined,
     policy: {
-      ...(isPatient ? WORKING_NODES : { isHasty: true }),
+      ...(isPatient ? WORKING_NODES : { takesFirstAnswer: true }),
       onPassed: (message) => entries.push(message)
     }
   })

@@ -23,7 +23,7 @@ export function trackGap(
   const { gap: saved, ...start } = init.position
   let mayGoBack = saved && (init.policy?.needs !== undefined || wallNow() >= saved.retryAtMs)
   // A far node is late on each new light node, so a walk that may go back waits for it.
-  const policy = mayGoBack ? { needs: 'working' as const, ...init.policy } : init.policy
+  const policy = mayGoBack ? { needs: 'willing' as const, ...init.policy } : init.policy
   const pages = read({ ...init, policy, position: start })
   return (async function* () {
     let gap: Omit<Gap, 'retryAtMs'> | undefined = saved

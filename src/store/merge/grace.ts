@@ -6,12 +6,9 @@ import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import type { FailuresInit } from '../session/failover.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
-import { DOWN_MS, GRACE_MS, isBehind, isBrief, isOccupied, lagOf } from './lag.ts'
+import { CHECK_MS, DOWN_MS, GRACE_MS, isBehind, isOccupied, lagOf, showsDoubt } from './lag.ts'
 import type { Source } from './source.ts'
 import type { Patience, SourceSet } from './source-set.ts'
-
-/** How often a slow node is checked, in milliseconds. */
-const CHECK_MS = 50
 
 /** How many of the other node's answers a call has to leave time for, after it has given up on a node. */
 const RESERVED_ANSWERS = 4
@@ -26,7 +23,10 @@ export function needsFirst(init: RequestContext): boolean {
 
 function skips(peer: ServicePeer, sources: SourceSet): boolean {
   const { init } = sources
-  if (isBrief(init)) {
+  if (!init.servicePeers.isConnected) {
+    return false // Any node may be the first that is back.
+  }
+  if (showsDoubt(init)) {
     const lag = lagOf(peer)
     lag.isStuck &&= peer.isDownloading
     const isStuck = lag.isStuck && isOccupied(peer, init)
@@ -66,9 +66,11 @@ async function wait(
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
       watch.wasOver =
-        watch.lagMs >= limitMs || isStuck || (isBrief(init) && isTooBusy(source.peer, init))
+        watch.lagMs >= limitMs || isStuck || (showsDoubt(init) && isTooBusy(source.peer, init))
+      // A node that has served this read gets another dial, in case it is only restarting.
+      const isRefused = source.peer.dialRefusal !== undefined && !source.hasServed
       // If our own thread was blocked, the answer may be waiting behind the first check.
-      if (wasOver && watch.wasOver) {
+      if ((wasOver && watch.wasOver) || isRefused) {
         source.error ??= lagOf(source.peer).toError(limitMs)
         source.isLate = true
         lagOf(source.peer).isStuck = isStuck
@@ -124,9 +126,9 @@ function findUsualMs(answered: readonly Source[]): number {
 
 /** True if a node says "too many requests" more than this call puts up with, and another node is better off. */
 function isTooBusy(peer: ServicePeer, init: FailuresInit): boolean {
-  const isBusy = isBrief(init)
-    ? peer.pace.retryAfterMs > 0
-    : peer.pace.keepsRefusing && init.timeoutMs === undefined
+  const { retryAfterMs, keepsRefusing, isOverloaded } = peer.pace
+  const isOverLimit = init.policy?.needs === 'willing' ? keepsRefusing : isOverloaded
+  const isBusy = showsDoubt(init) ? retryAfterMs > 0 : isOverLimit && init.timeoutMs === undefined
   return isBusy && !inListedOrder(candidatesOf(init)).every(isBehind)
 }
 
@@ -155,10 +157,10 @@ function chooseLimit(
 ): number {
   const { init, ready } = sources
   const leftMs = Deadline.timeLeftMs(signal)
-  if (init.policy?.isHasty) {
+  if (init.policy?.takesFirstAnswer) {
     return ready.some(({ role, page }) => role !== 'lists' && page?.messages[0]) ? 0 : BRIEF_MS
   }
-  if (isBrief(init) || isDown(peer, init)) {
+  if (showsDoubt(init) || isDown(peer, init)) {
     return Math.min(GRACE_MS, silentMs + leftMs / 2)
   }
   if (init.timeoutMs === undefined) {

@@ -11,6 +11,9 @@ export const GRACE_MS = 1_000
 /** From this lag on it is down. With the time that it takes to notice, that is just under three seconds. */
 export const DOWN_MS = 2_800
 
+/** How often a slow node is checked, in milliseconds. */
+export const CHECK_MS = 50
+
 /** A lag that nothing has confirmed for this long is forgotten, in milliseconds. */
 const TRUSTED_MS = 60_000
 
@@ -30,12 +33,12 @@ export class Lag {
     this.#peer = peer
   }
 
-  /** Infinity from a failed probe until the node is heard again. */
+  /** Infinity from a failed probe until the node is heard again, and while it refuses connections. */
   get ms(): number {
     const isCurrent =
       this.#ms === Infinity ? this.#peer.isUnresponsive : now() < this.#measuredAtMs + TRUSTED_MS
     this.#ms = isCurrent ? this.#ms : 0
-    return Math.max(this.#ms, now() - this.#dueAtMs)
+    return this.#peer.dialRefusal ? Infinity : Math.max(this.#ms, now() - this.#dueAtMs)
   }
 
   set ms(ms: number) {
@@ -43,15 +46,16 @@ export class Lag {
     this.#measuredAtMs = now()
   }
 
-  /** Counts the node as down. */
+  /** Counts the node as down. "Too many requests" is an answer, unless the node has given no other for long. */
   fail(error: Error): void {
-    this.ms = Infinity
+    const { retryAfterMs, isOverloaded } = this.#peer.pace
+    this.ms = retryAfterMs > 0 && !isOverloaded ? 0 : Infinity
     this.#error = error
   }
 
   /** Says why a read goes on without the node, after it has waited this long. */
   toError(waitedMs: number): Error {
-    const error = this.ms === Infinity ? this.#error : undefined
+    const error = this.ms === Infinity ? (this.#peer.dialRefusal?.error ?? this.#error) : undefined
     return error ?? new TimeoutError('store query', Math.ceil(waitedMs), 'another node was quicker')
   }
 
@@ -67,7 +71,7 @@ export class Lag {
       return
     }
     this.#probeAtMs = Infinity
-    this.#dueAtMs = askedAtMs + usualMs
+    this.#dueAtMs = this.#peer.pace.isLimited ? Infinity : askedAtMs + usualMs // A pause is no lag.
     try {
       await this.#peer.probe()
       const sinceDialMs = monotonicNow() - this.#peer.reachedAtMs
@@ -96,8 +100,13 @@ export function isBehind(peer: ServicePeer): boolean {
   return lagOf(peer).ms >= GRACE_MS || peer.pace.isLimited
 }
 
-/** True for a call that can show doubt. */
-export function isBrief({ policy }: RequestContext): boolean {
+/** True if a read that has gone on without a node can use it again without being held up. */
+export function keepsUp(peer: ServicePeer): boolean {
+  return lagOf(peer).ms < GRACE_MS && peer.pace.retryAfterMs === 0
+}
+
+/** True for a call that goes on without a late node, because its pages can say so. */
+export function showsDoubt({ policy }: RequestContext): boolean {
   return policy?.needs === undefined
 }
 
@@ -106,5 +115,5 @@ export function isBrief({ policy }: RequestContext): boolean {
  * which share one node on purpose.
  */
 export function isOccupied(peer: ServicePeer, init: WalkInit): boolean {
-  return isBrief(init) && init.mayAskSecond !== false && peer.isDownloading
+  return showsDoubt(init) && init.mayAskSecond !== false && peer.isDownloading
 }

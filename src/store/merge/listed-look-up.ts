@@ -2,7 +2,7 @@ import { toHex } from '../../base/lib/bytes.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { FirstNodeError } from '../../base/peers/first-node-error.ts'
 import { MERGED_NODES } from '../../base/peers/listed.ts'
-import { hasErrorCode } from '../../errors.ts'
+import { hasErrorCode, type PeerFailure } from '../../errors.ts'
 import type { MessagePage } from '../model/page.ts'
 import { type LookUpInit, lookUp, toLookUpError } from '../session/look-up.ts'
 import { toNamedShards } from '../session/open-shards.ts'
@@ -24,8 +24,14 @@ export async function* lookUpListed(
     return
   }
   const rest = new Map(hashes.map((hash) => [toHex(hash), hash]))
+  /** What each node has answered for, so that one that is back doesn't start again. */
+  const answered = new Map<string | undefined, Set<Uint8Array>>()
   async function* begin({ peerId, signal }: WalkInit): AsyncGenerator<MessagePage> {
-    for await (const messages of lookUp({ ...init, peerId, signal }, [...rest.values()])) {
+    const done = answered.get(peerId) ?? new Set()
+    answered.set(peerId, done)
+    const onDone = (batch: readonly Uint8Array[]): void => batch.forEach((hash) => done.add(hash))
+    const wanted = [...rest.values()].filter((hash) => !done.has(hash))
+    for await (const messages of lookUp({ ...init, peerId, signal, onDone }, wanted)) {
       yield { ...EMPTY_PAGE, messages, completeness: 'more' }
     }
     yield { ...EMPTY_PAGE, completeness: 'complete' }
@@ -44,11 +50,11 @@ export async function* lookUpListed(
   const sources = new SourceSet(walkInit, network, { ...options, mode: 'look-up' })
   try {
     while (rest.size > 0) {
-      await sources.fill(init.signal).catch((error: unknown) => {
+      await fill(sources, init.signal).catch((error: unknown) => {
         throw toLookUpError(hasErrorCode(error, 'ERR_NO_USABLE_PEER') ? error.failures : [], error)
       })
       const found = sources.live.flatMap(({ queue }) => queue.take(Infinity))
-      if (found.length === 0) {
+      if (found.length === 0 && sources.live.every(({ queue }) => queue.isDone)) {
         const first = sources.missing.find(({ isFirst }) => isFirst)
         if (first && needsFirst(init)) {
           const mayBeOtherShard = first.listIndex > 0 && !hasTopics(walkInit.criteria)
@@ -61,5 +67,20 @@ export async function* lookUpListed(
     }
   } finally {
     await sources.close()
+  }
+}
+
+/** Asks once more if a connection has turned out to be dead, as after a network switch. The walk of a node does that by itself. */
+async function fill(sources: SourceSet, signal: AbortSignal | undefined): Promise<void> {
+  try {
+    await sources.fill(signal)
+  } catch (error) {
+    const failures = hasErrorCode(error, 'ERR_NO_USABLE_PEER') ? error.failures : []
+    const isDead = ({ error }: PeerFailure): boolean =>
+      hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'ping'
+    if (!failures.some(isDead)) {
+      throw error
+    }
+    await sources.fill(signal)
   }
 }

@@ -35,7 +35,8 @@ export async function connectListed(
   signal: AbortSignal | undefined
 ): Promise<NetworkConfig> {
   const { servicePeers, protocols, timeoutMs } = init
-  for (const peer of inListedOrder(candidatesOf(init)).slice(0, MERGED_NODES)) {
+  const listed = inListedOrder(candidatesOf(init)).slice(0, MERGED_NODES)
+  for (const peer of listed) {
     if ((!servicePeers.isConnected || peer.shards === undefined) && !isBehind(peer)) {
       servicePeers.dial(peer.peerId, new Deadline().signal).catch(() => {})
     }
@@ -43,7 +44,10 @@ export async function connectListed(
   const limit = { signal, timeoutMs }
   return await withDeadline('query', limit, STORE_DEFAULTS.timeoutMs, async (step) => {
     const network = await servicePeers.network(step.signal)
-    await servicePeers.waitForConnection(step.signal, toProtocolIds(protocols))
+    // In an outage, the merge itself dials for as long as a call may wait.
+    if (!listed.some(({ dialRefusal }) => dialRefusal)) {
+      await servicePeers.waitForConnection(step.signal, toProtocolIds(protocols))
+    }
     return network
   })
 }

@@ -17,10 +17,13 @@ export class MergedWalk {
   readonly sources: SourceSet
   /** The delivered hashes, where order does not tell them: at old nodes, and in lists of hashes. */
   readonly #seen: RecentHashes
+  /** True for a list of hashes, also after it has turned to messages for an old node. */
+  readonly #isList: boolean
 
   constructor(sources: SourceSet) {
     this.sources = sources
-    this.#seen = new RecentHashes(sources.init.includeData ? undefined : Infinity)
+    this.#isList = !sources.init.includeData
+    this.#seen = new RecentHashes(this.#isList ? Infinity : undefined)
     sources.position.last?.beyond?.forEach((hash) => this.#seen.add(hash))
   }
 
@@ -42,13 +45,16 @@ export class MergedWalk {
     const { peerId, protocol } = (old ?? live[0])?.page as MessagePage
     const messages = includeData ? this.#merge(old === undefined) : this.#takeHashes()
     sources.position = advance(init, messages, { protocol, missing }, sources.position)
+    const completeness = this.#judge(sources.shards.length > 1 && !hasGap)
+    // A node that is back goes on with its list of hashes where it has stopped, so it is missing only if it still is at the end.
+    const hasMissed = missing.length > 0 && (includeData || completeness !== 'more')
     const page: MessagePage = {
       messages: forward ? messages : messages.toReversed(),
       rejected: live.flatMap(({ rejected }) => rejected.splice(0)),
       position: init.encodePosition(sources.position),
-      completeness: this.#judge(sources.shards.length > 1 && !hasGap),
+      completeness,
       ...(lacksShard && { isUnverifiable: true }),
-      ...(missing.length > 0 && { missing }),
+      ...(hasMissed && { missing }),
       peerId,
       protocol
     }
@@ -87,11 +93,12 @@ export class MergedWalk {
     live.forEach(({ lacked }) => lacked.splice(0))
     for (const { message, holders } of mergeQueues(queues, compare)) {
       // A node that was added later may repeat messages that have the timestamp of the last one.
-      const isRepeated = areAllStrict
-        ? position.last !== undefined && wasDelivered(message, message, position.last, forward)
-        : !toCopies(message)
-            .map((copy) => this.#seen.add(copy.messageHash))
-            .at(-1)
+      const isRepeated =
+        areAllStrict && !this.#isList
+          ? position.last !== undefined && wasDelivered(message, message, position.last, forward)
+          : !toCopies(message)
+              .map((copy) => this.#seen.add(copy.messageHash))
+              .at(-1)
       if (isRepeated) {
         continue
       }

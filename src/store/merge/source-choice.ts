@@ -22,6 +22,14 @@ export interface ChoiceOptions {
   readonly mode: 'all' | 'listed' | 'look-up'
 }
 
+/** A node to read. */
+interface Chosen {
+  readonly peer: ServicePeer
+  readonly role: Role
+  /** False if it is asked even though it is known to be late. */
+  readonly maySkip: boolean
+}
+
 /** Decides which nodes a merge needs, and in which role. It starts none, and changes none of its fields. */
 export abstract class SourceChoice {
   /** The criteria, split by shard. */
@@ -85,43 +93,66 @@ export abstract class SourceChoice {
     return this.all.find(({ peerId }) => peer.hasId(peerId))
   }
 
-  /** Yields the first listed nodes of each shard, and further ones until there are enough. Add each to `all` before asking for the next. */
-  protected *choose(
-    { mode, count }: ChoiceOptions,
-    isExtra: boolean
-  ): Generator<{ readonly peer: ServicePeer; readonly role: Role; readonly maySkip: boolean }> {
-    const isWaitingForFirst = this.all.length === 1 && this.live[0]?.queue.isDone === false
-    if (!isExtra && (this.#isSettled(count) || (mode === 'look-up' && isWaitingForFirst))) {
+  /**
+   * Yields the first listed nodes of each shard, and further ones until there are enough. Add each to `all` before asking for the next.
+   *
+   * @param isExtra - true if all nodes are silent, so that one more is wanted
+   */
+  protected *choose(options: ChoiceOptions, isExtra: boolean): Generator<Chosen> {
+    if (!isExtra && this.#hasEnough(options)) {
       return
     }
+    const { mode } = options
     const peers = candidatesOf(this.init)
-    const listed = this.#findListed(MERGED_NODES, peers)
-    // The node that is opened first sends the messages.
-    const maxLagMs = this.init.policy?.isHasty ? BRIEF_MS : Infinity
-    const rank = (peer: ServicePeer): number =>
-      isBehind(peer) ? 2 : Number(isOccupied(peer, this.init) || lagOf(peer).ms >= maxLagMs)
-    const needed = peers.filter((peer) => listed.includes(peer)).sort((a, b) => rank(a) - rank(b))
+    const needed = this.#rankNeeded(peers)
     const order = new Set([...needed, ...(mode === 'all' ? [] : inListedOrder(peers)), ...peers])
     const least = isExtra ? this.live.length + 1 : 1
-    const mayStandIn = (peer: ServicePeer): boolean =>
-      (mode === 'all' || peer.listIndex !== undefined) &&
-      ((this.live.length < count && (mode === 'all' || this.mayFillGap(peer, []))) ||
-        (this.shards.length > 1 && this.mayFillGap(peer, this.live)))
-    const isFirstOfLookUp = mode === 'look-up' && this.all.length === 0
-    for (const peer of isFirstOfLookUp ? [] : order) {
-      if (this.find(peer) === undefined && (needed.includes(peer) || mayStandIn(peer))) {
-        const lists = mode === 'listed' && this.#mayList(peer)
-        yield { peer, role: isExtra ? 'extra' : lists ? 'lists' : 'sends', maySkip: true }
+    const startsWithOne = mode === 'look-up' && this.all.length === 0
+    for (const peer of startsWithOne ? [] : order) {
+      if (!this.find(peer) && (needed.includes(peer) || this.#mayStandIn(peer, options))) {
+        yield { peer, role: isExtra ? 'extra' : this.#chooseRole(peer, mode), maySkip: true }
       }
     }
-    // A late, discovered or seemingly unfit node is better than none.
     for (const peer of order) {
-      const { isLate = true } = this.find(peer) ?? {}
-      const isStated = peer.listIndex !== undefined || peer.shards !== undefined
-      if (isLate && (this.live.length < least || (isStated && this.fillsGap(peer, this.live)))) {
+      if (this.#isLastResort(peer, least)) {
         yield { peer, role: isExtra ? 'extra' : 'sends', maySkip: false }
       }
     }
+  }
+
+  /** A look-up asks the second node only for what the first one lacks. */
+  #hasEnough({ mode, count }: ChoiceOptions): boolean {
+    const isWaitingForFirst = this.all.length === 1 && this.live[0]?.queue.isDone === false
+    return this.#isSettled(count) || (mode === 'look-up' && isWaitingForFirst)
+  }
+
+  /** Returns the nodes whose histories are merged, the quickest first. That one sends the messages. */
+  #rankNeeded(peers: ServicePeer[]): ServicePeer[] {
+    const listed = this.#findListed(MERGED_NODES, peers)
+    const maxLagMs = this.init.policy?.takesFirstAnswer ? BRIEF_MS : Infinity
+    const rank = (peer: ServicePeer): number =>
+      isBehind(peer) ? 2 : Number(isOccupied(peer, this.init) || lagOf(peer).ms >= maxLagMs)
+    return peers.filter((peer) => listed.includes(peer)).sort((a, b) => rank(a) - rank(b))
+  }
+
+  /** True if a further node is wanted, because too few are left or none of them serves one of its shards. */
+  #mayStandIn(peer: ServicePeer, { mode, count }: ChoiceOptions): boolean {
+    if (mode !== 'all' && peer.listIndex === undefined) {
+      return false
+    }
+    const fillsCount = this.live.length < count && (mode === 'all' || this.mayFillGap(peer, []))
+    return fillsCount || (this.shards.length > 1 && this.mayFillGap(peer, this.live))
+  }
+
+  #chooseRole(peer: ServicePeer, mode: ChoiceOptions['mode']): Role {
+    return mode === 'listed' && this.mayList(peer) ? 'lists' : 'sends'
+  }
+
+  /** A late, discovered or seemingly unfit node is better than fewer than `least` nodes, or than none for a shard. */
+  #isLastResort(peer: ServicePeer, least: number): boolean {
+    const { isLate = true } = this.find(peer) ?? {}
+    const isStated = peer.listIndex !== undefined || peer.shards !== undefined
+    return isLate && (this.live.length < least || (isStated && this.fillsGap(peer, this.live)))
   }
 
   /** True if enough nodes were asked, and all are listed, work and serve every shard. That saves ranking the nodes for each answer. */
@@ -147,7 +178,7 @@ export abstract class SourceChoice {
   }
 
   /** True if a node needs to send only hashes, because another one sends the messages. */
-  #mayList(peer: ServicePeer): boolean {
+  protected mayList(peer: ServicePeer): boolean {
     const listing = toProtocolIds(this.init.protocols.filter(({ looksUpHashes }) => looksUpHashes))
     const canList = listing.length > 0 && peer.mayOffer(listing)
     return this.init.includeData && canList && this.live.some(({ role }) => role !== 'lists')

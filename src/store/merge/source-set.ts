@@ -1,4 +1,5 @@
-import { Deadline } from '../../base/lib/async/deadline.ts'
+import { every, monotonicNow } from '../../base/lib/async/clock.ts'
+import { Deadline, until } from '../../base/lib/async/deadline.ts'
 import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
@@ -11,9 +12,15 @@ import { hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
 import type { BeginWalk, WalkInit } from '../walk/strategy.ts'
-import { GRACE_MS, lagOf } from './lag.ts'
+import { CHECK_MS, GRACE_MS, keepsUp, lagOf } from './lag.ts'
 import { type Role, Source } from './source.ts'
 import { type ChoiceOptions, SourceChoice } from './source-choice.ts'
+
+/** A node may be asked for its next page when only this share of the last one is left. */
+const EARLY_RESERVE = 0.5
+
+/** How long a page redials while all nodes refuse connections, in milliseconds. The last dial can come two seconds later. */
+const REDIAL_MS = 8_000
 
 /** Decides how long a merge waits for a node once another one has answered. */
 export interface Patience {
@@ -21,7 +28,7 @@ export interface Patience {
   skips?(peer: ServicePeer, sources: SourceSet): boolean
   /** Waits for at least one of the slow nodes, and sets the `error` of those that take too long. */
   wait(slow: readonly Source[], sources: SourceSet, signal: AbortSignal | undefined): Promise<void>
-  /** Gets the nodes of a merge that has ended. */
+  /** Gets the nodes at the end, and before each page while one is away. */
   review?(sources: SourceSet): void
 }
 
@@ -37,6 +44,8 @@ export class SourceSet extends SourceChoice {
   /** Where a node starts that is added now. */
   position: WalkPosition
   readonly #options: MergeOptions
+  /** Where each dropped node has got to. Hashes carry no time, so a list of them can only go on from there. */
+  readonly #cursors = new Map<ServicePeer, WalkPosition>()
 
   constructor(init: WalkInit, network: NetworkConfig, options: MergeOptions) {
     super(init, network)
@@ -63,31 +72,34 @@ export class SourceSet extends SourceChoice {
   }
 
   /**
-   * Waits until each node has sent its next page, has sent everything, or was dropped.
+   * Waits until each node has sent its next page, has sent everything, or was dropped. A look-up waits only for the next answer.
    *
    * @throws a {@link NoUsablePeerError} if none is left, or an error that no node has caused
    */
   async fill(signal: AbortSignal | undefined): Promise<void> {
     const { mode, patience } = this.#options
+    const redialUntilMs = monotonicNow() + REDIAL_MS
+    const earlierPages = this.all.map(({ page }) => page)
+    this.#readmit()
+    this.#keepOneSender()
     for (;;) {
       this.#dropFailed()
       signal?.throwIfAborted()
       this.#add()
+      this.#redial(redialUntilMs)
       const { live } = this
       if (live.length === 0) {
         throw this.toError()
       }
-      if (mode === 'look-up' && live.some(({ queue }) => queue.head)) {
+      if (mode === 'look-up' && live.some(({ page }) => page && !earlierPages.includes(page))) {
         return
       }
-      // If the pages of two nodes end at different messages, asking each only when it runs out would double the round trips.
-      const asksEarly = mode === 'listed' && live.some(({ page, reserve }) => page && reserve === 0)
-      for (const source of live.filter(({ reserve }) => reserve <= (asksEarly ? 0.5 : 0))) {
-        source.requestPage()
-      }
+      this.#requestPages()
       const slow = live.filter(({ isPending }) => isPending)
       if (slow.length > 0) {
-        await (this.ready.length > 0 ? patience.wait(slow, this, signal) : this.#waitForFirst())
+        await (this.ready.length > 0
+          ? patience.wait(slow, this, signal)
+          : this.#waitForFirst(redialUntilMs))
       } else if (this.#match()) {
         return
       }
@@ -97,6 +109,47 @@ export class SourceSet extends SourceChoice {
   async close(): Promise<void> {
     this.#options.patience.review?.(this)
     await Promise.all(this.all.map(({ running }) => running.close()))
+  }
+
+  /** Forgets the outages of earlier pages. A node that doesn't keep up yet is the last resort, and so is any node of `sources`. */
+  #readmit(): void {
+    const away = this.all.filter(({ isAway }) => isAway)
+    if (away.length > 0) {
+      this.#options.patience.review?.(this)
+      away.forEach((source) => (source.isLate = true))
+      const back = away.filter(({ peer }) => this.#options.mode !== 'all' && keepsUp(peer))
+      this.all = this.all.filter((source) => !back.includes(source))
+    }
+  }
+
+  /** Lets a node that had to send its messages go back to hashes, once another one has had a whole page. */
+  #keepOneSender(): void {
+    const senders = this.live.filter(({ role }) => role !== 'lists')
+    const whole = this.#options.mode === 'listed' && senders.find(({ lacked }) => !lacked.length)
+    for (const { peer, reserve, since } of whole ? senders.filter((one) => one !== whole) : []) {
+      // Unless the walk has moved on, the list would differ at the same place again.
+      if (reserve <= EARLY_RESERVE && since !== this.position.last?.time && this.mayList(peer)) {
+        this.#open(peer, 'lists')
+      }
+    }
+  }
+
+  /** While no node has answered, asks those again that have refused a dial: a proxy may be restarting. The dialer sets the pace. */
+  #redial(untilMs: number): void {
+    const refused = this.all.filter(({ wasRefused, isLate }) => wasRefused && !isLate)
+    if (refused.length > 0 && this.ready.length === 0 && monotonicNow() < untilMs) {
+      refused.forEach(({ peer, role }) => this.#open(peer, role))
+    }
+  }
+
+  #requestPages(): void {
+    const { live } = this
+    // If the pages of two nodes end at different messages, asking each only when it runs out would double the round trips.
+    const asksEarly =
+      this.#options.mode === 'listed' && live.some(({ page, reserve }) => page && reserve === 0)
+    for (const source of live.filter(({ reserve }) => reserve <= (asksEarly ? EARLY_RESERVE : 0))) {
+      source.requestPage()
+    }
   }
 
   #add(isExtra = false): void {
@@ -111,9 +164,11 @@ export class SourceSet extends SourceChoice {
 
   /** Starts to read a node, in place of an earlier source for it. */
   #open(peer: ServicePeer, role: Role): Source {
-    const position = { ...this.position, recent: this.init.position.recent }
+    const cursor = this.init.includeData ? undefined : this.#cursors.get(peer)
+    const position = cursor ?? { ...this.position, recent: this.init.position.recent }
     const source = new Source({ ...this.init, position }, this.#options.begin, peer, role)
     const earlier = this.find(peer)
+    source.hasServed = earlier?.hasServed === true
     earlier?.stop()
     this.all = [...this.all.filter((one) => one !== earlier), source]
     return source
@@ -126,7 +181,7 @@ export class SourceSet extends SourceChoice {
       if (sender && source.match(sender)) {
         continue
       }
-      if (this.init.policy?.isHasty && sender && source.overlaps(sender)) {
+      if (this.init.policy?.takesFirstAnswer && sender && source.overlaps(sender)) {
         source.isLate = true
         this.#drop(source, lagOf(source.peer).toError(0))
       } else {
@@ -137,7 +192,7 @@ export class SourceSet extends SourceChoice {
   }
 
   /** Waits until a node is ready. If all are silent, adds another one instead. */
-  async #waitForFirst(): Promise<void> {
+  async #waitForFirst(redialUntilMs: number): Promise<void> {
     const { live } = this
     const { mode } = this.#options
     const waiting = new Deadline()
@@ -150,7 +205,9 @@ export class SourceSet extends SourceChoice {
     const options = { patienceMs, mayGiveUp, signal: waiting.signal }
     const adding = mayAdd ? [untilOverdue(waiting, options).then(() => this.#add(true))] : []
     const arrivals = live.flatMap(({ arrival }) => arrival ?? [])
-    await Promise.race([...arrivals, ...adding]).finally(() => waiting.abort(null))
+    const unreached = this.init.servicePeers.isConnected ? [] : live
+    const refusals = unreached.map((source) => failAtRefusal(source, redialUntilMs, waiting))
+    await Promise.race([...arrivals, ...adding, ...refusals]).finally(() => waiting.abort(null))
   }
 
   #dropFailed(): void {
@@ -183,6 +240,16 @@ export class SourceSet extends SourceChoice {
       report(this.init.onProgress, { type: 'store:peer-failed', detail })
     }
     source.failure = { error, after: this.position.last?.time }
+    source.wasRefused = source.peer.dialRefusal !== undefined
+    this.#cursors.set(source.peer, source.askedFrom)
     source.stop()
   }
+}
+
+/** Ends a source at the first refused dial from some time on. Its walk would dial several more times. */
+async function failAtRefusal(source: Source, fromMs: number, waiting: Deadline): Promise<void> {
+  const { peer } = source
+  const isRefused = (): boolean => peer.dialRefusal !== undefined && peer.dialRefusal.atMs >= fromMs
+  await until({ onChange: (check) => every(CHECK_MS, check) }, isRefused, waiting)
+  source.error ??= peer.dialRefusal?.error
 }

@@ -1,11 +1,12 @@
 import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { createOvertakenError } from '../../base/lib/async/hedge.ts'
 import { isSame } from '../../base/lib/bytes.ts'
-import { causeOf } from '../../base/lib/verdict.ts'
+import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { MessagePage, RejectedEntry } from '../model/page.ts'
+import type { WalkPosition } from '../model/position.ts'
 import { toListingVersions } from '../session/look-up.ts'
 import { RecentHashes } from '../session/verification.ts'
 import { MessageQueue } from '../walk/merge.ts'
@@ -63,14 +64,21 @@ export class Source {
   /** Settles when the requested page has arrived or `error` is set; undefined if no page was requested. */
   arrival: Promise<void> | undefined
   error: Error | undefined
-  /** True if the node has not failed, but the read has chosen not to wait for it. */
+  /** True if the read has chosen not to wait for the node, or has lost it on an earlier page. It is then the last resort. */
   isLate = false
+  /** True if it was dropped while the node refused connections. */
+  wasRefused = false
+  /** True once the node has sent a page of this read, also for an earlier source. */
+  hasServed = false
+  /** Where the node's walk stood when the latest page was requested. */
+  askedFrom: WalkPosition
   /** Defined if the node was dropped. */
   failure: SourceState['failure']
   readonly #init: WalkInit
   /** The hashes that it has listed beyond its queue. */
   readonly #listed: Uint8Array[] = []
   #hasEnded = false
+  #position: WalkPosition
   /** The messages that it has sent, but that lie outside the query or were delivered before. */
   readonly #skipped = new RecentHashes()
   /** The first of those that lies past the end of the time range. */
@@ -82,6 +90,11 @@ export class Source {
     this.peerId = peer.peerId
     this.since = init.position.last?.time
     this.#init = init
+    this.askedFrom = this.#position = init.position
+    const encodePosition = (position: WalkPosition): string => {
+      this.#position = position
+      return '' // Only the merge makes tokens.
+    }
     const onSkipped = (hash: Uint8Array, isBeyond: boolean): void => {
       this.#skipped.add(hash)
       this.#beyond ??= isBeyond ? hash : undefined
@@ -92,7 +105,7 @@ export class Source {
       mayOvershoot: true,
       onMet: undefined
     }
-    const own = { peerId: peer.peerId, onSkipped, mayRepeatHashes: true }
+    const own = { peerId: peer.peerId, onSkipped, encodePosition, mayRepeatHashes: true }
     this.running = new RunningWalk(begin, { ...init, ...listing, ...own })
   }
 
@@ -106,6 +119,13 @@ export class Source {
     return this.arrival !== undefined
   }
 
+  /** True if it was dropped for a reason that may pass. A node that has refused the read or broken the protocol would only do so again. */
+  get isAway(): boolean {
+    const error = this.failure?.error
+    const mayPass = hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT', 'ERR_REMOTE_STATUS')
+    return mayPass && judge(error) === 'later'
+  }
+
   /** The share of the latest page that has yet to be merged. Infinity if no page follows. */
   get reserve(): number {
     const count = this.queue.rest.length + this.#listed.length
@@ -116,6 +136,7 @@ export class Source {
   requestPage(): void {
     if (this.arrival === undefined) {
       this.askedAtMs = monotonicNow()
+      this.askedFrom = this.#position
       this.arrival = this.running.ask().then(
         (page) => this.#receive(page),
         (error: unknown) => {
@@ -167,7 +188,7 @@ export class Source {
 
   /** Aborts its request. The log then names a node that was late, unless it was hardly given a chance. */
   stop(): void {
-    if (this.isLate && !this.#init.policy?.isHasty) {
+    if (this.isLate && !this.#init.policy?.takesFirstAnswer) {
       this.running.deadline.abort(createOvertakenError())
     }
     this.running.close().catch(() => {})
@@ -177,11 +198,15 @@ export class Source {
     this.arrival = undefined
     this.answerMs = monotonicNow() - this.askedAtMs
     this.page = page
+    this.hasServed = true
     this.#hasEnded = page.completeness !== 'more'
     this.rejected.push(...page.rejected)
     const entries = this.#init.forward ? page.messages : page.messages.toReversed()
     if (this.role === 'lists') {
-      this.#listed.push(...entries.map(({ messageHash }) => messageHash))
+      // A list starts at the time of the last delivered message, and so repeats it.
+      const delivered = this.#init.position.last?.hashes ?? []
+      const isNew = (hash: Uint8Array): boolean => !delivered.some((one) => isSame(one, hash))
+      this.#listed.push(...entries.map(({ messageHash }) => messageHash).filter(isNew))
     } else {
       this.queue.fill(entries, this.#hasEnded)
     }

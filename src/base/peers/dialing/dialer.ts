@@ -1,10 +1,10 @@
 import type { AbortOptions, Connection, Libp2p } from '@libp2p/interface'
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
 import { ConnectionError, isWakuLightError, type PeerFailure } from '../../../errors.ts'
-import { backoffMs } from '../../lib/async/backoff.ts'
+import { backoffMs, Pauses } from '../../lib/async/backoff.ts'
 import { monotonicNow } from '../../lib/async/clock.ts'
 import { race, SharedTask } from '../../lib/async/concurrency.ts'
-import { delay, withDeadline } from '../../lib/async/deadline.ts'
+import { withDeadline } from '../../lib/async/deadline.ts'
 import { isOffline } from '../../lib/listeners.ts'
 import type { Monitor } from '../events/monitor.ts'
 import type { Peer } from '../model/peer.ts'
@@ -45,7 +45,8 @@ export class Dialer {
   readonly #monitor: Monitor | undefined
   readonly #admissions: Admissions | undefined
   readonly #dials = new WeakMap<Peer, SharedTask<Connection>>()
-  readonly #pauses = new WeakMap<Peer, Pause>()
+  #pauses = new WeakMap<Peer, Pause>()
+  readonly #pausing = new Pauses()
   /** How long a dial should take, judging by the fastest dial and the fastest request. */
   #usualMs: number | undefined
 
@@ -92,7 +93,7 @@ export class Dialer {
     const pause = this.#pauses.get(peer)
     const pauseMs = Math.max(pause?.untilMs ?? 0, peer.drops.pausedUntilMs) - monotonicNow()
     if (pauseMs > 0) {
-      await delay(pauseMs, signal)
+      await this.#pausing.wait(pauseMs, pause && this.#pausing.waking, signal)
     }
     const startedAtMs = monotonicNow()
     peer.isDialOnTime = () => monotonicNow() < startedAtMs + WITH_REQUEST * (this.#usualMs ?? 0)
@@ -129,7 +130,11 @@ export class Dialer {
       const dialMs = monotonicNow() - startedAtMs
       const { headStartMs = 0 } = hooksOf(connection)
       this.noteRoundTrip(Math.min(dialMs, (dialMs + headStartMs) / DIAL_ROUND_TRIPS))
-      this.#pauses.delete(peer)
+      if (pause !== undefined) {
+        // The outage may have been our own, so the other nodes may be back too.
+        this.#pauses = new WeakMap()
+        this.#pausing.wake()
+      }
       return connection
     } catch (error) {
       peer.isDialOnTime = undefined
@@ -139,8 +144,10 @@ export class Dialer {
       }
       if (!signal.aborted) {
         peer.drops.reset()
-        const failures = pause === undefined ? 0 : pause.failures + 1
+        const failures = (this.#pauses.get(peer)?.failures ?? -1) + 1
         this.#pauses.set(peer, { failures, untilMs: monotonicNow() + backoffMs(REDIAL, failures) })
+        peer.dialFailedAtMs = monotonicNow()
+        peer.isDialPaused = () => monotonicNow() < (this.#pauses.get(peer)?.untilMs ?? 0)
       }
       throw error
     }

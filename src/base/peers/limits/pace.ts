@@ -150,6 +150,11 @@ export class Pace {
     return this.#limit.keepsRefusing
   }
 
+  /** See {@link RateLimit.isOverloaded}. */
+  get isOverloaded(): boolean {
+    return this.#limit.isOverloaded
+  }
+
   #movedAtMs(cutoffMs: number): number {
     const times = Array.from(this.#running.values(), (one) => one.deadline?.movedAtMs(cutoffMs))
     return Math.max(this.#workedAtMs, ...times.filter((atMs) => atMs !== undefined))

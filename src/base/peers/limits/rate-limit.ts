@@ -8,6 +8,9 @@ const PAUSES = { minBackoffMs: 1_000, maxBackoffMs: 30_000, growth: 1.2 }
 /** The rate is taken from the answers in this time before a refusal. logos-delivery gives each client its share every ten seconds. */
 const MEMORY_MS = 10_000
 
+/** A node that refuses for this long is overloaded, since that outlasts a refill. One pause is cut short to ask it just then. */
+const OVERLOAD_MS = 11_500
+
 /** Answers from before a break of this length show how much the app has asked, not how much the node allows. */
 const IDLE_MS = 1_000
 
@@ -25,10 +28,14 @@ const HALF_LIFE_MS = 10_000
  * growing pauses. When the node answers again, requests are spaced by the rate that it has kept.
  */
 export class RateLimit {
+  /** True from {@link OVERLOAD_MS} of refusals until the node takes a request again. */
+  isOverloaded = false
   /** When the latest requests were answered, oldest first. */
   readonly #answers: number[] = []
   /** Pauses in a row; 0 unless the node refuses requests. */
   #pauses = 0
+  /** When the current spell of refusals began. */
+  #refusingSinceMs: number | undefined
   #isProbing = false
   #gapMs = 0
   #minGapMs = 0
@@ -83,6 +90,7 @@ export class RateLimit {
     const busyUntilMs = Math.max(this.#answers.at(-1) ?? 0, this.#waitingSinceMs + this.#waitMs)
     if (monotonicNow() - busyUntilMs > IDLE_MS) {
       this.#answers.length = 0
+      this.#refusingSinceMs = undefined // The node may have taken others' requests meanwhile.
     }
     this.#isProbing = this.#pauses > 0
     if (this.#isProbing) {
@@ -116,6 +124,8 @@ export class RateLimit {
       this.#gapMs = gapMs > 0 ? Math.min(MAX_GAP_MS, gapMs) : 1
       this.#acceptedAtMs = nowMs
       this.#pauses = 0
+      this.#refusingSinceMs = undefined
+      this.isOverloaded = false
       this.#wait(this.#minGapMs)
     }
   }
@@ -124,7 +134,11 @@ export class RateLimit {
   refuse(): void {
     if (this.#pauses === 0 || this.#isProbing || this.waitMs === 0) {
       this.#isProbing = false
-      this.#wait(Math.max(this.#minGapMs, backoffMs(PAUSES, this.#pauses++)))
+      this.#refusingSinceMs ??= monotonicNow()
+      const leftMs = this.#refusingSinceMs + OVERLOAD_MS - monotonicNow()
+      this.isOverloaded ||= leftMs <= 0
+      const pauseMs = backoffMs(PAUSES, this.#pauses++)
+      this.#wait(Math.max(this.#minGapMs, this.isOverloaded ? pauseMs : Math.min(pauseMs, leftMs)))
     }
   }
 

@@ -133,6 +133,11 @@ export class PeerService implements Work {
     return this.silence.isUnresponsive
   }
 
+  get dialRefusal(): { readonly error: Error; readonly atMs: number } | undefined {
+    const { isDialPaused, dialError: error, dialFailedAtMs: atMs } = this.#peer
+    return hasErrorCode(error, 'ERR_CONNECTION') && isDialPaused?.() ? { error, atMs } : undefined
+  }
+
   get isRedialing(): boolean {
     const { isDialOnTime, dialError } = this.#peer
     return hasErrorCode(dialError, 'ERR_CONNECTION') && isDialOnTime?.() === true
@@ -203,10 +208,13 @@ export class Peer {
   listedServices: readonly Service[] | undefined
   /** True once the node has listed its protocols. */
   hasAnswered = false
-  /** Why the last dial failed. */
+  /** Why and when the last dial failed. */
   dialError: Error | undefined
+  dialFailedAtMs = -Infinity
   /** Tells whether it is too early to expect an answer over the connection that was dialed last. */
   isDialOnTime: (() => boolean) | undefined
+  /** Tells whether the next dial has to wait, because the last one has failed. */
+  isDialPaused: (() => boolean) | undefined
   /** See {@link ServicePeer.reachedAtMs}. */
   reachedAtMs = -Infinity
   /** The first usable address, as the app wrote it. */

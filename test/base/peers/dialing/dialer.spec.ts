@@ -1,6 +1,7 @@
 import type { AbortOptions, Connection } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
+import { delay } from '../../../../src/base/lib/async/deadline.ts'
 import { Dialer, dialFirst, serializeDials } from '../../../../src/base/peers/dialing/dialer.ts'
 import { Peer } from '../../../../src/base/peers/model/peer.ts'
 import { hooksOf } from '../../../../src/base/peers/transport/connection-hooks.ts'
@@ -91,6 +92,22 @@ describe('Dialer', () => {
       await dialing
     }
     expect(times.length).to.be.at.least(20)
+  })
+
+  it('ends all pauses when a node is back, but not when one connects that never failed', async () => {
+    const [dead, restarted, healthy] = [0, 1, 2].map(() => unreachable().peer) as [Peer, Peer, Peer]
+    const refuse = fail(new Error('refused'))
+    const accept: Answer = async () => ({ ...connection, remoteAddr: ONE })
+    const own = new Dialer(dialer(refuse, refuse, accept, accept, refuse).libp2p, 5_000)
+    const isRefusing = () => dead.forService([]).dialRefusal !== undefined
+    await caught(own.dial(restarted, open))
+    await delay(400)
+    await caught(own.dial(dead, open))
+    await own.dial(healthy, open)
+    expect(isRefusing()).to.equal(true)
+    const startMs = performance.now()
+    await Promise.all([caught(own.dial(dead, open)), own.dial(restarted, open)])
+    expect(performance.now() - startMs).to.equal(100)
   })
 
   it('rejects with the reason of the signal if it is aborted during a pause', async () => {
