@@ -19,7 +19,7 @@ import {
   type WalkOptions
 } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
-import { collect, failureOf } from '../helpers/collect.ts'
+import { collect, failure, failureOf } from '../helpers/collect.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { FAULTS, HISTORY, ROOM, Setting } from './bad-nodes.ts'
 import { NETWORK } from './network.ts'
@@ -513,6 +513,40 @@ describe('several listed nodes, in a simulation', () => {
         const ms = await setting.time(() => failureOf('ERR_NO_USABLE_PEER', calling))
         expect(ms).to.be.within(8_000, 10_500)
       }
+    })
+
+    it('redials for no longer than timeoutMs', async () => {
+      const { world, store, run } = await start([ALL, ALL])
+      await run(store.count(HISTORY))
+      FAULTS.down(world, 0, OUTAGE_MS)
+      FAULTS.down(world, 1, OUTAGE_MS)
+      for (const timeoutMs of [1_000, 5_000]) {
+        for (const reading of [
+          () => store.page(HISTORY, { timeoutMs }),
+          () => store.has(setting.hashes, { timeoutMs }),
+          () => walk(store, { timeoutMs, strategy: sources(2) })
+        ]) {
+          expect(await setting.time(() => failure(reading))).to.be.below(timeoutMs + 300)
+        }
+      }
+    })
+
+    it('does not redial a node that refuses connections if the other forbids the read', async () => {
+      const { store } = await start([ALL, ALL], {}, (world) => {
+        FAULTS.down(world, 1, OUTAGE_MS)
+        const refusal = { service: 'store', by: 'forbidden', perTenSeconds: 0 } as const
+        world.network.restrictions.push({ ...refusal, node: 0, untilMs: Infinity })
+      })
+      const reading = () => failureOf('ERR_NO_USABLE_PEER', () => store.page(HISTORY))
+      expect(await setting.time(reading)).to.be.below(4_000)
+    })
+
+    it('lets sources go on without a node that refuses connections, once a far one has answered', async () => {
+      const { missingWithin } = await start([ALL, ALL], {}, (world) => {
+        world.link.distancesMs.set(0, 100)
+        FAULTS.down(world, 1, OUTAGE_MS)
+      })
+      expect(await missingWithin(0, 1_500, { strategy: sources(2) })).to.deep.equal([1])
     })
 
     for (const name of ['queryHashes', 'lookup'] as const) {

@@ -67,10 +67,8 @@ async function wait(
       const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
       watch.wasOver =
         watch.lagMs >= limitMs || isStuck || (showsDoubt(init) && isTooBusy(source.peer, init))
-      // A node that has served this read gets another dial, in case it is only restarting.
-      const isRefused = source.peer.dialRefusal !== undefined && !source.hasServed
       // If our own thread was blocked, the answer may be waiting behind the first check.
-      if ((wasOver && watch.wasOver) || isRefused) {
+      if ((wasOver && watch.wasOver) || source.refusal !== undefined) {
         source.error ??= lagOf(source.peer).toError(limitMs)
         source.isLate = true
         lagOf(source.peer).isStuck = isStuck

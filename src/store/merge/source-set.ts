@@ -1,5 +1,5 @@
-import { every, monotonicNow } from '../../base/lib/async/clock.ts'
-import { Deadline, until } from '../../base/lib/async/deadline.ts'
+import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { Deadline } from '../../base/lib/async/deadline.ts'
 import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
@@ -12,15 +12,13 @@ import { hasErrorCode } from '../../errors.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { reportFault } from '../session/failover.ts'
 import type { BeginWalk, WalkInit } from '../walk/strategy.ts'
-import { CHECK_MS, GRACE_MS, keepsUp, lagOf } from './lag.ts'
+import { GRACE_MS, keepsUp, lagOf } from './lag.ts'
+import { failAtLastRefusal, limitRedials, type MayRedial } from './redials.ts'
 import { type Role, Source } from './source.ts'
 import { type ChoiceOptions, SourceChoice } from './source-choice.ts'
 
 /** A node may be asked for its next page when only this share of the last one is left. */
 const EARLY_RESERVE = 0.5
-
-/** How long a page redials while all nodes refuse connections, in milliseconds. The last dial can come two seconds later. */
-const REDIAL_MS = 8_000
 
 /** Decides how long a merge waits for a node once another one has answered. */
 export interface Patience {
@@ -78,7 +76,7 @@ export class SourceSet extends SourceChoice {
    */
   async fill(signal: AbortSignal | undefined): Promise<void> {
     const { mode, patience } = this.#options
-    const redialUntilMs = monotonicNow() + REDIAL_MS
+    const mayRedial = limitRedials(this.init.timeoutMs)
     const earlierPages = this.all.map(({ page }) => page)
     this.#readmit()
     this.#keepOneSender()
@@ -86,7 +84,7 @@ export class SourceSet extends SourceChoice {
       this.#dropFailed()
       signal?.throwIfAborted()
       this.#add()
-      this.#redial(redialUntilMs)
+      this.#redial(mayRedial)
       const { live } = this
       if (live.length === 0) {
         throw this.toError()
@@ -99,7 +97,7 @@ export class SourceSet extends SourceChoice {
       if (slow.length > 0) {
         await (this.ready.length > 0
           ? patience.wait(slow, this, signal)
-          : this.#waitForFirst(redialUntilMs))
+          : this.#waitForFirst(mayRedial))
       } else if (this.#match()) {
         return
       }
@@ -135,9 +133,10 @@ export class SourceSet extends SourceChoice {
   }
 
   /** While no node has answered, asks those again that have refused a dial: a proxy may be restarting. The dialer sets the pace. */
-  #redial(untilMs: number): void {
+  #redial(mayRedial: MayRedial): void {
     const refused = this.all.filter(({ wasRefused, isLate }) => wasRefused && !isLate)
-    if (refused.length > 0 && this.ready.length === 0 && monotonicNow() < untilMs) {
+    const hasAnswer = this.ready.length > 0 || this.all.some(({ hasDeclined }) => hasDeclined)
+    if (!hasAnswer && mayRedial(monotonicNow())) {
       refused.forEach(({ peer, role }) => this.#open(peer, role))
     }
   }
@@ -192,7 +191,7 @@ export class SourceSet extends SourceChoice {
   }
 
   /** Waits until a node is ready. If all are silent, adds another one instead. */
-  async #waitForFirst(redialUntilMs: number): Promise<void> {
+  async #waitForFirst(mayRedial: MayRedial): Promise<void> {
     const { live } = this
     const { mode } = this.#options
     const waiting = new Deadline()
@@ -206,7 +205,7 @@ export class SourceSet extends SourceChoice {
     const adding = mayAdd ? [untilOverdue(waiting, options).then(() => this.#add(true))] : []
     const arrivals = live.flatMap(({ arrival }) => arrival ?? [])
     const unreached = this.init.servicePeers.isConnected ? [] : live
-    const refusals = unreached.map((source) => failAtRefusal(source, redialUntilMs, waiting))
+    const refusals = unreached.map((source) => failAtLastRefusal(source, mayRedial, waiting))
     await Promise.race([...arrivals, ...adding, ...refusals]).finally(() => waiting.abort(null))
   }
 
@@ -244,12 +243,4 @@ export class SourceSet extends SourceChoice {
     this.#cursors.set(source.peer, source.askedFrom)
     source.stop()
   }
-}
-
-/** Ends a source at the first refused dial from some time on. Its walk would dial several more times. */
-async function failAtRefusal(source: Source, fromMs: number, waiting: Deadline): Promise<void> {
-  const { peer } = source
-  const isRefused = (): boolean => peer.dialRefusal !== undefined && peer.dialRefusal.atMs >= fromMs
-  await until({ onChange: (check) => every(CHECK_MS, check) }, isRefused, waiting)
-  source.error ??= peer.dialRefusal?.error
 }

@@ -126,6 +126,18 @@ export class Source {
     return mayPass && judge(error) === 'later'
   }
 
+  /** True if it has answered with an error, and can still be reached. */
+  get hasDeclined(): boolean {
+    const { failure, peer } = this
+    const isUnreached = hasErrorCode(failure?.error, 'ERR_CONNECTION', 'ERR_TIMEOUT')
+    return failure !== undefined && !isUnreached && peer.dialRefusal === undefined
+  }
+
+  /** The error of a node that refuses connections. One that has served this read gets another dial, in case it is only restarting. */
+  get refusal(): Error | undefined {
+    return this.hasServed ? undefined : this.peer.dialRefusal?.error
+  }
+
   /** The share of the latest page that has yet to be merged. Infinity if no page follows. */
   get reserve(): number {
     const count = this.queue.rest.length + this.#listed.length
