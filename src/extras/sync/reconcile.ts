@@ -3,7 +3,7 @@ import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { Frames } from '../../base/peers/transport/frames.ts'
 import { RECONCILIATION_PROTOCOL } from '../../base/wire/sync.ts'
 import { SYNC_PAYLOAD_LIMITS, type SyncId } from '../../base/wire/sync-payload.ts'
-import { hasErrorCode, ProtocolViolationError } from '../../errors.ts'
+import { ConnectionError, hasErrorCode, ProtocolViolationError } from '../../errors.ts'
 import type { SyncContext } from './context.ts'
 import { referenceNodeOptions } from './engine/reply.ts'
 import { type SyncFilter, topicMatcher } from './engine/sync-index.ts'
@@ -41,7 +41,7 @@ interface Comparison extends Pick<SyncResult, 'rounds' | 'sentBytes' | 'received
  * read the payload layout, so each layout is tried in turn, the most likely one first.
  *
  * @throws a {@link ProtocolViolationError} with the detail `no-answer` if the peer answers in none
- * of them
+ * of them, or a {@link ConnectionError} if it has reset a stream instead
  */
 export async function reconcile(
   context: SyncContext,
@@ -61,11 +61,15 @@ export async function reconcile(
   const fresh = likelyLayouts(agent)
     .filter((layout) => known?.layout !== layout || known.filter !== settings)
     .map((layout) => ({ layout, filter: settings }))
+  let wasReset = false
+  const onReset = (): void => {
+    wasReset = true
+  }
   for (const scope of known === undefined ? fresh : [known, ...fresh]) {
     const { layout } = scope
     let filter: SyncFilter = scope.filter
     const attempt = (): Promise<Comparison | undefined> =>
-      compare(context, incoming, { layout, filter, isReferenceNode }, signal)
+      compare(context, incoming, { layout, filter, isReferenceNode, onReset }, signal)
     let found = await attempt()
     if (found === undefined && findLink(node, peerId) === undefined) {
       found = await attempt() // The connection has ended, which says nothing about the layout.
@@ -84,11 +88,10 @@ export async function reconcile(
   scopes.delete(peerId)
   const hint =
     settings.contentTopics.length > 0 ? '; it may not support filtering by content topic' : ''
-  throw new ProtocolViolationError(
-    'no-answer',
-    `the peer did not respond to the sync request${hint}`,
-    peerId
-  )
+  const message = `the peer did not respond to the sync request${hint}`
+  throw wasReset
+    ? new ConnectionError(message)
+    : new ProtocolViolationError('no-answer', message, peerId)
 }
 
 interface Attempt {
@@ -96,13 +99,15 @@ interface Attempt {
   readonly filter: SyncFilter
   readonly isReferenceNode: boolean
   readonly opened?: OpenedSession
+  /** Called if the peer resets the stream before its first answer. */
+  readonly onReset?: () => void
 }
 
 /** Runs one session on one stream. Resolves with undefined if the layout cannot express the filter or the peer does not answer. */
 async function compare(
   { settings, index, node }: SyncContext,
   incoming: IncomingMessages,
-  { layout, filter, isReferenceNode, opened }: Attempt,
+  { layout, filter, isReferenceNode, opened, onReset }: Attempt,
   signal: AbortSignal
 ): Promise<Comparison | undefined> {
   const { peerId, window } = incoming
@@ -131,6 +136,7 @@ async function compare(
     } catch (error) {
       const isReset = hasErrorCode(error, 'ERR_CONNECTION') && findLink(node, peerId) !== undefined
       if (isReset && frames.receivedBytes === 0) {
+        onReset?.()
         return undefined
       }
       throw error
