@@ -1,6 +1,7 @@
 // The default read. History is what the first two listed nodes of each shard have between them.
 
 import { Deadline, withDeadline } from '../../base/lib/async/deadline.ts'
+import { isOffline } from '../../base/lib/listeners.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
 import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -45,7 +46,7 @@ export async function connectListed(
   return await withDeadline('query', limit, STORE_DEFAULTS.timeoutMs, async (step) => {
     const network = await servicePeers.network(step.signal)
     // In an outage, the merge itself dials for as long as a call may wait.
-    if (!listed.some(({ dialRefusal }) => dialRefusal)) {
+    if (isOffline() || !listed.some(({ dialRefusal }) => dialRefusal)) {
       await servicePeers.waitForConnection(step.signal, toProtocolIds(protocols))
     }
     return network
