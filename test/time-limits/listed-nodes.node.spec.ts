@@ -18,6 +18,7 @@ import {
   sources,
   type WalkOptions
 } from 'waku-light/store'
+import { decodeStoreQueryRequest, encodeStoreQueryResponse } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failure, failureOf } from '../helpers/collect.ts'
 import { runs, seed } from '../helpers/property.ts'
@@ -515,6 +516,45 @@ describe('several listed nodes, in a simulation', () => {
       }
     })
 
+    it('asks a node less and less often if it keeps failing, but answers probes', async () => {
+      const { network, store, run, requestsTo } = await start([ALL, ALL])
+      const { archive } = network.apart.get(1)!
+      const answer = archive.answer.bind(archive)
+      archive.answer = (protocol, bytes) => {
+        const { requestId, paginationLimit } = decodeStoreQueryRequest(bytes, 100)
+        return Number(paginationLimit) === 1
+          ? answer(protocol, bytes)
+          : encodeStoreQueryResponse({ requestId, statusCode: 500, messages: [] })
+      }
+      expect(await run(collect(store.query(HISTORY, { pageLimit: 2 })))).to.have.length(130)
+      expect(requestsTo(1).length).to.be.within(4, 12)
+    })
+
+    it('does not keep switching to hashes if the nodes lack messages in turn', async () => {
+      const { store, run } = await start([
+        (index) => index % 20 !== 5,
+        (index) => index % 20 !== 15
+      ])
+      await run(store.count(HISTORY))
+      const time = (options: WalkOptions) =>
+        setting.time(() => walk(store, { pageLimit: 10, ...options }))
+      expect(await time({})).to.be.below((await time({ strategy: sources(2) })) + 450)
+    })
+
+    for (const node of [0, 1]) {
+      it(`leaves enough of timeoutMs to go on without node ${node + 1} if that says 429`, async () => {
+        const { world, store, run } = await start([ALL, ALL])
+        await run(store.count(HISTORY))
+        FAULTS.busy(world, node, OUTAGE_MS)
+        const range = { ...HISTORY, timeEnd: new Date() }
+        for (const timeoutMs of [3_000, 5_000, 3_000, 10_000, 4_000]) {
+          expect(await run(store.last(HISTORY, 20, { timeoutMs }))).to.have.length(20)
+          if (node === 1) expect(await run(store.count(range, { timeoutMs }))).to.equal(130)
+          await world.clock.pass(4_000)
+        }
+      })
+    }
+
     it('redials for no longer than timeoutMs', async () => {
       const { world, store, run } = await start([ALL, ALL])
       await run(store.count(HISTORY))
@@ -573,7 +613,10 @@ describe('several listed nodes, in a simulation', () => {
       const { world, store, run } = await start([ALL, newest(30)])
       FAULTS.busy(world, 0, OUTAGE_MS)
       const { position } = (await run(walk(store))).at(-1)!
-      expect(await setting.time(() => walk(store, { position }))).to.be.below(4_000)
+      for (const maxMs of [4_000, 1_000]) {
+        expect(await setting.time(() => walk(store, { position }))).to.be.below(maxMs)
+        await world.clock.pass(10_000)
+      }
     })
 
     const READS = {

@@ -33,7 +33,8 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
     return lag.ms >= GRACE_MS || isStuck || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
-  return isDown(peer, init) && !isNeeded
+  const isUnwilling = init.policy?.needs === 'willing' && isTooBusy(peer, init)
+  return (isDown(peer, init) || isUnwilling) && !isNeeded
 }
 
 /** With `timeoutMs`, a node is down only if it has failed. */
@@ -140,9 +141,9 @@ function measureSilence(
   if (peer.pace.retryAfterMs > 0 || peer.pace.isWorkingOff) {
     deadline.allow()
   }
-  // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing.
-  const movedAtMs =
-    peer.isRedialing || isTooBusy(peer, init) ? -Infinity : deadline.movedAtMs(Infinity)
+  // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing, or in `timeoutMs`.
+  const isRefusing = isTooBusy(peer, init) || (init.timeoutMs !== undefined && peer.pace.isPausing)
+  const movedAtMs = peer.isRedialing || isRefusing ? -Infinity : deadline.movedAtMs(Infinity)
   return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs, peer.reachedAtMs)
 }
 

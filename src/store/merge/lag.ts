@@ -41,15 +41,16 @@ export class Lag {
     return this.#peer.dialRefusal ? Infinity : Math.max(this.#ms, now() - this.#dueAtMs)
   }
 
+  /** "Too many requests" is an answer, so it causes no lag until the node is overloaded. */
   set ms(ms: number) {
-    this.#ms = ms
+    const { isPausing, retryAfterMs, isOverloaded } = this.#peer.pace
+    this.#ms = isPausing && retryAfterMs > 0 && !isOverloaded ? 0 : ms
     this.#measuredAtMs = now()
   }
 
-  /** Counts the node as down. "Too many requests" is an answer, unless the node has given no other for long. */
+  /** Counts the node as down. */
   fail(error: Error): void {
-    const { retryAfterMs, isOverloaded } = this.#peer.pace
-    this.ms = retryAfterMs > 0 && !isOverloaded ? 0 : Infinity
+    this.ms = Infinity
     this.#error = error
   }
 

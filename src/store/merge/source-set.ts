@@ -26,7 +26,7 @@ export interface Patience {
   skips?(peer: ServicePeer, sources: SourceSet): boolean
   /** Waits for at least one of the slow nodes, and sets the `error` of those that take too long. */
   wait(slow: readonly Source[], sources: SourceSet, signal: AbortSignal | undefined): Promise<void>
-  /** Gets the nodes at the end, and before each page while one is away. */
+  /** Gets the nodes at the end, and between pages if one is away. */
   review?(sources: SourceSet): void
 }
 
@@ -42,8 +42,10 @@ export class SourceSet extends SourceChoice {
   /** Where a node starts that is added now. */
   position: WalkPosition
   readonly #options: MergeOptions
-  /** Where each dropped node has got to. Hashes carry no time, so a list of them can only go on from there. */
-  readonly #cursors = new Map<ServicePeer, WalkPosition>()
+  /** Each node's latest source, even if that is no longer in `all`. */
+  readonly #latest = new Map<ServicePeer, Source>()
+  /** Doubles each time, since the next difference between the nodes costs a round trip. */
+  #wholePagesNeeded = 1
 
   constructor(init: WalkInit, network: NetworkConfig, options: MergeOptions) {
     super(init, network)
@@ -111,23 +113,35 @@ export class SourceSet extends SourceChoice {
 
   /** Forgets the outages of earlier pages. A node that doesn't keep up yet is the last resort, and so is any node of `sources`. */
   #readmit(): void {
+    const { mode, patience } = this.#options
     const away = this.all.filter(({ isAway }) => isAway)
-    if (away.length > 0) {
-      this.#options.patience.review?.(this)
-      away.forEach((source) => (source.isLate = true))
-      const back = away.filter(({ peer }) => this.#options.mode !== 'all' && keepsUp(peer))
-      this.all = this.all.filter((source) => !back.includes(source))
+    const rested = away.filter(({ restsUntilMs }) => restsUntilMs <= monotonicNow())
+    if (rested.length > 0 || away.some(({ isReviewed }) => !isReviewed)) {
+      patience.review?.(this)
+    }
+    for (const source of away) {
+      source.isReviewed = source.isLate = true
+      if (mode !== 'all' && rested.includes(source) && keepsUp(source.peer)) {
+        source.returns++
+        this.all = this.all.filter((one) => one !== source)
+      }
     }
   }
 
-  /** Lets a node that had to send its messages go back to hashes, once another one has had a whole page. */
+  /** Lets a node that had to send its messages go back to hashes, once another one has lacked nothing for some pages. */
   #keepOneSender(): void {
-    const senders = this.live.filter(({ role }) => role !== 'lists')
-    const whole = this.#options.mode === 'listed' && senders.find(({ lacked }) => !lacked.length)
+    const senders = this.live.filter(
+      ({ role }) => this.#options.mode === 'listed' && role !== 'lists'
+    )
+    for (const source of senders) {
+      source.wholePages = source.lacked.length > 0 ? 0 : source.wholePages + 1
+    }
+    const whole = senders.find(({ wholePages }) => wholePages >= this.#wholePagesNeeded)
     for (const { peer, reserve, since } of whole ? senders.filter((one) => one !== whole) : []) {
       // Unless the walk has moved on, the list would differ at the same place again.
       if (reserve <= EARLY_RESERVE && since !== this.position.last?.time && this.mayList(peer)) {
         this.#open(peer, 'lists')
+        this.#wholePagesNeeded *= 2
       }
     }
   }
@@ -163,13 +177,15 @@ export class SourceSet extends SourceChoice {
 
   /** Starts to read a node, in place of an earlier source for it. */
   #open(peer: ServicePeer, role: Role): Source {
-    const cursor = this.init.includeData ? undefined : this.#cursors.get(peer)
+    const earlier = this.#latest.get(peer)
+    // Hashes carry no time, so a list of them can only go on from the node's own cursor.
+    const cursor = this.init.includeData ? undefined : earlier?.askedFrom
     const position = cursor ?? { ...this.position, recent: this.init.position.recent }
-    const source = new Source({ ...this.init, position }, this.#options.begin, peer, role)
-    const earlier = this.find(peer)
-    source.hasServed = earlier?.hasServed === true
-    earlier?.stop()
-    this.all = [...this.all.filter((one) => one !== earlier), source]
+    const source = new Source({ ...this.init, position }, this.#options.begin, peer, role, earlier)
+    const replaced = this.find(peer)
+    replaced?.stop()
+    this.all = [...this.all.filter((one) => one !== replaced), source]
+    this.#latest.set(peer, source)
     return source
   }
 
@@ -238,9 +254,6 @@ export class SourceSet extends SourceChoice {
       const detail = { peerId: source.peerId, error }
       report(this.init.onProgress, { type: 'store:peer-failed', detail })
     }
-    source.failure = { error, after: this.position.last?.time }
-    source.wasRefused = source.peer.dialRefusal !== undefined
-    this.#cursors.set(source.peer, source.askedFrom)
-    source.stop()
+    source.drop({ error, after: this.position.last?.time })
   }
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { createOvertakenError } from '../../base/lib/async/hedge.ts'
 import { isSame } from '../../base/lib/bytes.ts'
@@ -11,6 +12,10 @@ import { toListingVersions } from '../session/look-up.ts'
 import { RecentHashes } from '../session/verification.ts'
 import { MessageQueue } from '../walk/merge.ts'
 import { type BeginWalk, RunningWalk, type WalkInit } from '../walk/strategy.ts'
+
+/** How long a read leaves a node alone after dropping it, in milliseconds. */
+const MIN_REST_MS = 1_000
+const MAX_REST_MS = 60_000
 
 /** The state of one of the store nodes that {@link sources} reads from. */
 export interface SourceState {
@@ -69,7 +74,15 @@ export class Source {
   /** True if it was dropped while the node refused connections. */
   wasRefused = false
   /** True once the node has sent a page of this read, also for an earlier source. */
-  hasServed = false
+  hasServed: boolean
+  /** How often the read has gone back to the node. */
+  returns: number
+  /** When the read may go back to a node that it has dropped. */
+  restsUntilMs = 0
+  /** True once its failure is known to the other reads. */
+  isReviewed = false
+  /** How many of the latest merged pages it has had in full. */
+  wholePages = 0
   /** Where the node's walk stood when the latest page was requested. */
   askedFrom: WalkPosition
   /** Defined if the node was dropped. */
@@ -84,7 +97,9 @@ export class Source {
   /** The first of those that lies past the end of the time range. */
   #beyond: Uint8Array | undefined
 
-  constructor(init: WalkInit, begin: BeginWalk, peer: ServicePeer, role: Role) {
+  constructor(init: WalkInit, begin: BeginWalk, peer: ServicePeer, role: Role, earlier?: Source) {
+    this.hasServed = earlier?.hasServed ?? false
+    this.returns = earlier?.returns ?? 0
     this.role = role
     this.peer = peer
     this.peerId = peer.peerId
@@ -196,6 +211,16 @@ export class Source {
     const isSent = ({ messageHash }: StoredMessage): boolean =>
       page?.messages.some((one) => isSame(one.messageHash, messageHash)) === true
     return this.page?.messages.some(isSent) === true
+  }
+
+  /** Goes on without the node: for longer if waiting for it has cost more, or if it has failed again after a return. */
+  drop(failure: NonNullable<SourceState['failure']>): void {
+    const lostMs = this.isPending ? monotonicNow() - this.askedAtMs : 0
+    const rest = { minBackoffMs: Math.max(MIN_REST_MS, 2 * lostMs), maxBackoffMs: MAX_REST_MS }
+    this.failure = failure
+    this.wasRefused = this.peer.dialRefusal !== undefined
+    this.restsUntilMs = monotonicNow() + backoffMs(rest, this.returns)
+    this.stop()
   }
 
   /** Aborts its request. The log then names a node that was late, unless it was hardly given a chance. */
