@@ -555,6 +555,34 @@ describe('several listed nodes, in a simulation', () => {
       })
     }
 
+    it('stays in doubt if a parallel walk has missed a node in a range where the other has nothing', async () => {
+      const { network, store, run } = await start([ALL, without(10, 120)])
+      const { archive } = network.apart.get(0)!
+      const answer = archive.answer.bind(archive)
+      const timeOf = (index: number) => BigInt(Date.now() - ageOf(index)) * 1_000_000n
+      archive.answer = (protocol, bytes) => {
+        const { requestId, timeStart, timeEnd } = decodeStoreQueryRequest(bytes, 100)
+        return timeStart! > timeOf(100) && timeEnd! < timeOf(30)
+          ? encodeStoreQueryResponse({ requestId, statusCode: 400, messages: [] })
+          : answer(protocol, bytes)
+      }
+      const pages = await run(walk(store, { pageLimit: 5, strategy: parallel(4) }))
+      expect(summarize(pages)).to.match(/ unverifiable$/)
+    })
+
+    it('stays in doubt if it has missed a node only while it looked back for late messages', async () => {
+      const { world, network, store, run } = await start([ALL, ALL])
+      const criteria = { contentTopics: [ROOM] }
+      const read = (position?: string) => run(collect(store.queryPages(criteria, { position })))
+      for (let index = 0; index < 500; index++) {
+        network.publish(ROOM, setting.payload(), 1_000 + index)
+      }
+      const { position } = (await read()).at(-1)!
+      network.delaysMs.set(1, 600)
+      FAULTS.busy(world, 0, 200)
+      expect(summarize(await read(position))).to.equal('0 unverifiable')
+    })
+
     it('redials for no longer than timeoutMs', async () => {
       const { world, store, run } = await start([ALL, ALL])
       await run(store.count(HISTORY))

@@ -88,6 +88,12 @@ export async function* nameEachMissing(
   }
 }
 
+/** Adds the missing nodes of the page before, which was left out. */
+export function addMissing<Page extends MessagePage>(page: Page, skipped: Page | undefined): Page {
+  const missing = skipped?.missing && [...skipped.missing, ...(page.missing ?? [])]
+  return missing ? { ...page, missing } : page
+}
+
 /** Marks a page of a walk that will end as `unverifiable`. */
 export function toUnverifiable<Page extends MessagePage>(page: Page): Page {
   const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
