@@ -583,6 +583,42 @@ describe('several listed nodes, in a simulation', () => {
       expect(summarize(await read(position))).to.equal('0 unverifiable')
     })
 
+    it('lets count use most of timeoutMs to wait for a second node that says 429', async () => {
+      const { world, store, run } = await start([newest(30), ALL])
+      FAULTS.busy(world, 1, 10_000)
+      expect(await run(store.count(HISTORY, { timeoutMs: 13_000 }))).to.equal(130)
+    })
+
+    it('goes back to a node as soon as it is back, however often it restarts', async () => {
+      const { world, store, run } = await start([ALL, ALL])
+      const pages = store.queryPages(HISTORY, { pageLimit: 5 })
+      const next = async () => (await run(pages.next())).value.missingPeerIds
+      await next()
+      for (let count = 0; count < 4; count++) {
+        FAULTS.down(world, 0, 1_000)
+        expect(await next()).to.deep.equal([setting.peerId(0)])
+        await next() // This page has the node probed.
+        await world.clock.pass(3_000)
+        expect(await next()).to.equal(undefined)
+      }
+    })
+
+    for (const forMs of [500, 1_000, 3_000]) {
+      it(`lets a push outlast ${forMs} ms without its only working node`, async () => {
+        const { world, node, run } = await start([ALL, ALL], {}, (world) =>
+          FAULTS.down(world, 1, OUTAGE_MS)
+        )
+        const lightPush = new LightPushClient(node)
+        const push = () => lightPush.push({ contentTopic: ROOM, payload: setting.payload() })
+        await run(push())
+        const pushing = push()
+        await world.clock.pass(70)
+        FAULTS.silent(world, 0, 0) // The answer is on its way.
+        FAULTS.down(world, 0, forMs)
+        expect(await run(pushing)).to.include({ status: 'published' })
+      })
+    }
+
     it('redials for no longer than timeoutMs', async () => {
       const { world, store, run } = await start([ALL, ALL])
       await run(store.count(HISTORY))

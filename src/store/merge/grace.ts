@@ -66,8 +66,10 @@ async function wait(
       const isSending = isSuspect && source.peer.mayBeSending(source.askedAtMs)
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
-      watch.wasOver =
-        watch.lagMs >= limitMs || isStuck || (showsDoubt(init) && isTooBusy(source.peer, init))
+      const isBusy = showsDoubt(init)
+        ? isTooBusy(source.peer, init)
+        : pausesTooLong(source.peer, Deadline.timeLeftMs(signal) - toReserveMs(usualMs))
+      watch.wasOver = watch.lagMs >= limitMs || isStuck || isBusy
       // If our own thread was blocked, the answer may be waiting behind the first check.
       if ((wasOver && watch.wasOver) || source.refusal !== undefined) {
         source.error ??= lagOf(source.peer).toError(limitMs)
@@ -131,6 +133,15 @@ function isTooBusy(peer: ServicePeer, init: FailuresInit): boolean {
   return isBusy && !inListedOrder(candidatesOf(init)).every(isBehind)
 }
 
+/** True if a node has said "too many requests", and won't be asked again in this time. */
+function pausesTooLong({ pace }: ServicePeer, leftMs: number): boolean {
+  return pace.isPausing && pace.running === 0 && pace.retryAfterMs > leftMs
+}
+
+function toReserveMs(usualMs: number): number {
+  return RESERVED_ANSWERS * (usualMs + CHECK_MS)
+}
+
 /** Returns for how long a node has been silent since its answer was due. Otherwise, two equally slow nodes would push each other out. */
 function measureSilence(
   { peer, running, askedAtMs }: Source,
@@ -141,9 +152,9 @@ function measureSilence(
   if (peer.pace.retryAfterMs > 0 || peer.pace.isWorkingOff) {
     deadline.allow()
   }
-  // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing, or in `timeoutMs`.
-  const isRefusing = isTooBusy(peer, init) || (init.timeoutMs !== undefined && peer.pace.isPausing)
-  const movedAtMs = peer.isRedialing || isRefusing ? -Infinity : deadline.movedAtMs(Infinity)
+  // A dial that is on time and a pause for a rate limit count as progress, but not at a node that keeps refusing.
+  const movedAtMs =
+    peer.isRedialing || isTooBusy(peer, init) ? -Infinity : deadline.movedAtMs(Infinity)
   return monotonicNow() - Math.max(askedAtMs + usualMs, movedAtMs, peer.reachedAtMs)
 }
 
@@ -165,7 +176,7 @@ function chooseLimit(
   if (init.timeoutMs === undefined) {
     return DOWN_MS
   }
-  const reserveMs = RESERVED_ANSWERS * (findUsualMs(ready) + CHECK_MS)
+  const reserveMs = toReserveMs(findUsualMs(ready))
   // The limit of `count` covers all of its further pages too.
   const callMs = sources.isFirst(peer) ? Infinity : Deadline.timeLeftMs(init.signal)
   return silentMs + Math.min(Math.max(leftMs / 2, leftMs - reserveMs), callMs / 2)

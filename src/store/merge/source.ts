@@ -219,7 +219,8 @@ export class Source {
     const rest = { minBackoffMs: Math.max(MIN_REST_MS, 2 * lostMs), maxBackoffMs: MAX_REST_MS }
     this.failure = failure
     this.wasRefused = this.peer.dialRefusal !== undefined
-    this.restsUntilMs = monotonicNow() + backoffMs(rest, this.returns)
+    // A dial shows well enough when a node that refuses connections is back.
+    this.restsUntilMs = this.wasRefused ? 0 : monotonicNow() + backoffMs(rest, this.returns)
     this.stop()
   }
 
