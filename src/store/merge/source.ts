@@ -215,7 +215,8 @@ export class Source {
 
   /** Goes on without the node: for longer if waiting for it has cost more, or if it has failed again after a return. */
   drop(failure: NonNullable<SourceState['failure']>): void {
-    const lostMs = this.isPending ? monotonicNow() - this.askedAtMs : 0
+    const sentAtMs = Math.max(this.askedAtMs, this.peer.reachedAtMs)
+    const lostMs = this.isPending ? monotonicNow() - sentAtMs : 0
     const rest = { minBackoffMs: Math.max(MIN_REST_MS, 2 * lostMs), maxBackoffMs: MAX_REST_MS }
     this.failure = failure
     this.wasRefused = this.peer.dialRefusal !== undefined
