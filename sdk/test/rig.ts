@@ -84,8 +84,11 @@ export class Rig extends Resources {
   }
 
   /** Our model of logos-delivery, with all services or with some. */
-  async model(services?: ReferenceNodeOptions['services']): Promise<ReferenceNode> {
-    const model = await ReferenceNode.start({ ...NETWORK, services, startsFull: true })
+  async model(
+    services?: ReferenceNodeOptions['services'],
+    release?: ReferenceNodeOptions['release']
+  ): Promise<ReferenceNode> {
+    const model = await ReferenceNode.start({ ...NETWORK, services, release, startsFull: true })
     this.add({ close: () => model.stop() })
     return model
   }

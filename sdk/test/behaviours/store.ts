@@ -53,9 +53,9 @@ export const STORE: readonly Behaviour[] = [
     expected: [[20, 1, 100, 100, 100, 20], 'throws']
   },
   {
-    name: 'includes both ends of a time range at logos-delivery',
+    name: 'includes both ends of a time range at logos-delivery 0.38',
     async run(rig) {
-      const { send, pages } = await rig.user([await rig.model()])
+      const { send, pages } = await rig.user([await rig.model(undefined, '0.38')])
       // The original rounds other times by up to 128 ns.
       const startMs = 4 * Math.floor(Date.now() / 4)
       for (const text of numbers(3)) {
