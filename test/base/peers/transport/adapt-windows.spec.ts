@@ -135,6 +135,14 @@ describe('adaptWindows', () => {
     await check(property, 500)
   })
 
+  it('can be aborted while its connection is closing', async () => {
+    const { muxer, ours } = connect(() => {})
+    const stream = await muxer.createStream()
+    Object.assign(ours, { writeStatus: 'closed' })
+    muxer.abort(new Error('the ping has timed out'))
+    expect([muxer.status, stream.status]).to.deep.equal(['closed', 'aborted'])
+  })
+
   describe('with a window of 2 MiB', () => {
     /** Returns how much of the window the peer lacks after it has sent 400 kB. */
     async function receive(widen: (stream: YamuxStream) => void): Promise<number> {
