@@ -20,6 +20,8 @@ const PAUSES_MS = [0, 0, 0, 30_000, 200_000, 370_000]
 const FIRST_MS = 4_000
 const BARELY_MS = 500
 const SOURCES_MS = 5_100
+/** A merged read that can't show doubt waits this long for a node that says 429. */
+const BUSY_MS = 12_000
 
 interface Trouble {
   readonly fault: keyof typeof FAULTS
@@ -78,12 +80,13 @@ describe('one bad node out of two, in a simulation [long]', () => {
         const times = await measure(name, isLate, sameHistory, trouble)
         const delays = times.map((ms, call) => ms - usual.get(key)![call]!)
         const text = `delays of ${delays.join(', ')} ms`
+        const waitsForBusy = fault === 'busy' && node === 1 && /^(query|count)$/.test(name)
         expect(Math.max(...delays), text).to.be.at.most(
-          /sources/.test(name) ? SOURCES_MS : FIRST_MS
+          waitsForBusy ? BUSY_MS : /sources/.test(name) ? SOURCES_MS : FIRST_MS
         )
         // Only its third refusal shows that a node is more than briefly busy.
         const noticed = delays.filter((ms) => ms > BARELY_MS)
-        expect(noticed.length, text).to.be.at.most(fault === 'busy' ? 2 : 1)
+        expect(noticed.length, text).to.be.at.most(fault === 'busy' && !waitsForBusy ? 2 : 1)
       })
     }
   }
