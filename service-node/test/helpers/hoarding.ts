@@ -100,7 +100,9 @@ export const HOARDINGS: Readonly<Record<string, Hoarding>> = {
   },
   'an unfinished yamux frame': {
     run({ encrypted }, bytes) {
-      encrypted.send(Buffer.concat([yamuxHeader(0, 0, 1001, 2 ** 31), Buffer.alloc(bytes)]))
+      const length = 2 * 1024 * 1024 // The node closes the connection at a longer one.
+      const body = Buffer.alloc(Math.min(bytes, length - 1))
+      encrypted.send(Buffer.concat([yamuxHeader(0, 0, 1001, length), body]))
     }
   },
   'an mplex frame in Noise messages of one byte': {
