@@ -27,9 +27,11 @@ export async function deliver(delivery: Delivery): Promise<PushResult> {
     const message = await delivery.encode()
     const result = await delivery.push(message)
     const settled = result.status === 'unknown' ? await settle(delivery, message, result) : result
-    const mustRepeat = settled === undefined || (settled.status === 'failed' && mayPass(settled))
-    if (!mustRepeat || !(await delivery.wait(result))) {
-      return settled ?? result
+    if (settled === undefined) {
+      continue // Finding out that it is lost has taken long enough.
+    }
+    if (settled.status !== 'failed' || !mayPass(settled) || !(await delivery.wait(result))) {
+      return settled
     }
   }
 }

@@ -61,8 +61,8 @@ describe('a line of pub --lines', () => {
   })
 
   it('gets a new timestamp only when no store can accept the old one', async () => {
-    expect(await play(...crash(15, false))).to.deep.equal(['published', [0, 24]])
-    expect(await play(...crash(600, false))).to.deep.equal(['published', [0, 601]])
+    expect(await play(...crash(15, false))).to.deep.equal(['published', [0, 23]])
+    expect(await play(...crash(600, false))).to.deep.equal(['published', [0, 600]])
   })
 
   it('stays unknown if nobody can say whether it has left', async () => {
