@@ -81,7 +81,12 @@ export async function reconcile(
       found = await attempt()
     }
     if (found !== undefined) {
-      scopes.set(peerId, { layout, filter })
+      // Some layouts need equal shards, so a mismatch may be due to one that was only tried after a stray reset.
+      if (found.outcome === 'mismatch') {
+        scopes.delete(peerId)
+      } else {
+        scopes.set(peerId, { layout, filter })
+      }
       return found
     }
   }

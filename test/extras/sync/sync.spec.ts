@@ -326,6 +326,20 @@ describe('createSync', () => {
     })
   }
 
+  it('does not keep a layout that has led to a mismatch', async () => {
+    const [a, b] = pair()
+    const { sync } = await startSync(a, [], { pubsubTopics: [PUBSUB_TOPIC] })
+    await startSync(b, makeMessages(2), { serve: true })
+    b.agentVersion = ''
+    const serve = b.handlers.get(RECONCILIATION_PROTOCOL)!
+    b.handlers.set(RECONCILIATION_PROTOCOL, (stream) => {
+      b.handlers.set(RECONCILIATION_PROTOCOL, serve)
+      stream.abort(new Error('not ready'))
+    })
+    expect(await sync.syncNow()).to.include({ outcome: 'mismatch' })
+    expect(await sync.syncNow()).to.include({ outcome: 'reconciled', received: 2 })
+  })
+
   it('does not blame the layout for a reset that follows an answer', async () => {
     const [a, b] = pair()
     const { sync } = await startSync(a, makeMessages(3), { pubsubTopics: [PUBSUB_TOPIC] })
