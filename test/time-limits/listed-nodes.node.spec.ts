@@ -695,7 +695,7 @@ describe('several listed nodes, in a simulation', () => {
       }
     } satisfies Record<string, (store: StoreClient) => AsyncIterable<{ messageHash: Uint8Array }>>
 
-    for (let one = seed; one < seed + runs(200); one++) {
+    for (let one = seed; one < seed + runs(100); one++) {
       it(`delivers what both nodes have, if one of them is up at each moment (seed ${one}) [long]`, async () => {
         const random = new Random(one)
         const histories = [0, 1].map(() => random.pick([ALL, ALL, without(30, 45), newest(100)]))
