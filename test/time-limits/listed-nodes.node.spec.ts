@@ -619,6 +619,13 @@ describe('several listed nodes, in a simulation', () => {
       })
     }
 
+    it('lets a parallel query with timeoutMs wait only once for a second node that says 429', async () => {
+      const { world, store } = await start([ALL, ALL])
+      FAULTS.busy(world, 1, OUTAGE_MS)
+      const options = { pageLimit: 20, strategy: parallel(3), timeoutMs: 10_000 }
+      expect(await setting.time(() => collect(store.query(HISTORY, options)))).to.be.below(10_000)
+    })
+
     it('redials for no longer than timeoutMs', async () => {
       const { world, store, run } = await start([ALL, ALL])
       await run(store.count(HISTORY))

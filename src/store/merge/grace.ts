@@ -33,7 +33,7 @@ function skips(peer: ServicePeer, sources: SourceSet): boolean {
     return lag.ms >= GRACE_MS || isStuck || isTooBusy(peer, init)
   }
   const isNeeded = (needsFirst(init) || init.timeoutMs !== undefined) && sources.isFirst(peer)
-  const isUnwilling = init.policy?.needs === 'willing' && isTooBusy(peer, init)
+  const isUnwilling = init.policy?.needs === 'willing' && peer.pace.keepsRefusing
   return (isDown(peer, init) || isUnwilling) && !isNeeded
 }
 
