@@ -662,7 +662,10 @@ describe('several listed nodes, in a simulation', () => {
 
     for (const name of ['queryHashes', 'lookup'] as const) {
       it(`lets ${name} make up for what it has missed at the first node`, async () => {
-        const { world, network, store, run, requestsTo } = await start([ALL, without(60, 120)])
+        const { world, network, store, run, requestsTo } = await start([
+          ALL,
+          (index) => index % 20 !== 5
+        ])
         const absent = Array.from({ length: 400 }, (_, index) =>
           new Uint8Array(32).fill(index, index >> 8)
         )
@@ -672,9 +675,15 @@ describe('several listed nodes, in a simulation', () => {
         for (let count = 0; count < 90; count++) {
           await run(messages.next())
         }
-        network.delaysMs.set(1, 1_500) // So the read outlasts the outage.
         FAULTS.down(world, 0, 2_500)
-        expect(await run(collect(messages))).to.have.length(40)
+        // The app reads slowly, and so does the second node, so the read outlasts the outage.
+        network.delaysMs.set(1, 900)
+        const rest = []
+        for (let next = await run(messages.next()); !next.done; next = await run(messages.next())) {
+          rest.push(next.value)
+          await world.clock.pass(name === 'lookup' ? 0 : 100)
+        }
+        expect(rest).to.have.length(40)
         const pageCount = name === 'lookup' ? 6 : 13
         expect(requestsTo(0).length).to.be.within(pageCount, pageCount + 3) // It doesn't start again.
       })
