@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { createFeed, json, protobuf, text } from 'waku-light'
+import { createFeed, follow, json, protobuf, text } from 'waku-light'
 import { encrypted } from 'waku-light/encryption'
 import { LightPushClient } from 'waku-light/light-push'
 import { StoreClient } from 'waku-light/store'
@@ -39,7 +39,7 @@ const CURES: readonly (readonly [string, string, Mistakes])[] = [
       'a topic as the criteria of a feed': () => feed(contentTopic),
       'a topic as the criteria of page': () => page(contentTopic),
       'a topic as the criteria of query': () => store.query(contentTopic as never).next(),
-      'a topic as the criteria of follow': () => store.follow(contentTopic as never).next()
+      'a topic as the criteria of follow': () => follow(store, contentTopic as never).next()
     }
   ],
   [

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { proxy, ref, snapshot } from 'valtio/vanilla'
 import { type Reactive, reactive } from 'vue'
-import { createFeed, LightPushClient, StoreClient, text } from 'waku-light'
+import { createFeed, follow, LightPushClient, StoreClient, text } from 'waku-light'
 import { createMemoryArchive } from 'waku-light/archive'
 import { openChannel } from 'waku-light/channel'
 import { downloadFile, uploadFile } from 'waku-light/files'
@@ -58,7 +58,7 @@ const CALLS: [string, (keyof typeof METHODS)[], (parts: Parts) => unknown][] = [
     ['store', 'filter'],
     (p) => createFeed(p.store, criteria, { codec, filter: p.filter })
   ],
-  ['follow', ['filter'], ({ store, filter }) => store.follow(criteria, { filter })],
+  ['follow', ['filter'], ({ store, filter }) => follow(store, criteria, { filter })],
   ['LightPushClient', ['store'], ({ node, store }) => new LightPushClient(node, { store })],
   ['createOutbox', ['store', 'lightPush'], (p) => createOutbox({ ...p, storage: memoryStorage() })],
   [

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'
-import { StoreClient } from 'waku-light/store'
+import { follow, StoreClient } from 'waku-light/store'
 
 /** Cost of following a topic. */
 export interface FollowCost {
@@ -28,7 +28,7 @@ const store = new StoreClient(node)
 const criteria = { contentTopics: [contentTopic] }
 let requests = 0
 let delivered = 0
-const messages = store.follow(criteria, {
+const messages = follow(store, criteria, {
   after: new Date(0),
   filter: way === 'polling' ? undefined : new FilterClient(node),
   onProgress: ({ type }) => (requests += Number(type === 'store:page'))

@@ -143,7 +143,7 @@ describe('the API in an editor with TypeScript 6 [slow]', () => {
       LightPushClient.prototype.|push
       StoreClient.prototype.|page
       FilterClient.prototype.|subscribe`)
-    expect(offered.map(({ name }) => name)).to.include.members(['push', 'follow', 'subscribe'])
+    expect(offered.map(({ name }) => name)).to.include.members(['push', 'page', 'subscribe'])
     expect(offered.filter(({ summary }) => summary === '')).to.deep.equal([])
   })
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { expect } from 'chai'
 
-const HEAD = `import { json, type LightPushClient, type StoreClient } from 'waku-light'
+const HEAD = `import { follow, json, type LightPushClient, type StoreClient } from 'waku-light'
 import { openChannel } from 'waku-light/channel'
 import type { FilterClient } from 'waku-light/filter'
 import type { LightNode } from 'waku-light/node'
@@ -26,7 +26,7 @@ const CALLS = [
     `store.queryPages(criteria, { ${codec}typo: 1 })`,
     `store.lookup([], { ${codec}typo: 1 })`,
     `store.last(criteria, 1, { ${codec}typo: 1 })`,
-    `store.follow(criteria, { ${codec}typo: 1 })`,
+    `follow(store, criteria, { ${codec}typo: 1 })`,
     `filter.subscribe(criteria, () => {}, { ${codec}typo: 1 })`
   ]),
   'store.page(criteria, wrong)',

@@ -1,4 +1,5 @@
 import type { StoredMessage } from 'waku-light/store'
+import { follow } from '../../src/store/index.ts'
 import type { Random } from '../fuzz/random.ts'
 import { intersect } from './check.ts'
 import type { ChaosClient, World } from './clients.ts'
@@ -25,7 +26,8 @@ export class Follower {
     this.#world = world
     this.#name = `${client.name} follows`
     this.#timeStart = timeStart
-    const messages = client.store.follow(
+    const messages = follow(
+      client.store,
       { timeStart },
       {
         signal: this.#controller.signal,

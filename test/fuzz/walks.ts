@@ -1,5 +1,11 @@
 import { toHex } from 'waku-light/message'
-import { STORE_BETA4, STORE_QUERY_3, StoreClient, type StoredMessage } from 'waku-light/store'
+import {
+  follow,
+  STORE_BETA4,
+  STORE_QUERY_3,
+  StoreClient,
+  type StoredMessage
+} from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import { STORE_BETA2_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
@@ -85,7 +91,7 @@ export async function fuzzWalk(random: Random): Promise<number> {
         'the number of answers differs from the number of hashes'
       )
     },
-    follow: () => follow(client, signal, () => controller.abort(reason))
+    follow: () => followBriefly(client, signal, () => controller.abort(reason))
   }
   const clock = new FakeClock({ startMs: NOW, mode: 'auto' }).install()
   try {
@@ -109,9 +115,14 @@ async function take(messages: AsyncIterable<StoredMessage>): Promise<void> {
   check(taken)
 }
 
-async function follow(client: StoreClient, signal: AbortSignal, end: () => void): Promise<void> {
+async function followBriefly(
+  client: StoreClient,
+  signal: AbortSignal,
+  end: () => void
+): Promise<void> {
   let rounds = 0
-  const messages = client.follow(
+  const messages = follow(
+    client,
     { contentTopics: [CONTENT_TOPIC], timeStart: START },
     {
       signal,

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { fromHex, text, type WakuMessage } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
-import { createFeed, StoreClient } from 'waku-light/store'
+import { createFeed, follow, StoreClient } from 'waku-light/store'
 import { createServiceNode } from 'waku-light-service-node'
 import { collect } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -101,7 +101,7 @@ describe('go-waku: its old store, listed beside our service node', () => {
         const stop = new AbortController()
         const seen: number[] = []
         let ends = 0
-        const messages = store.follow(criteria, {
+        const messages = follow(store, criteria, {
           after: new Date(0),
           intervalMs: 200,
           signal: stop.signal,

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { LightPushClient, StoreClient } from 'waku-light'
+import { follow, LightPushClient, StoreClient } from 'waku-light'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 
@@ -128,7 +128,7 @@ for (const host of HOST_NAMES) {
         const push = (): Promise<unknown> =>
           lightPush.push({ contentTopic: CONTENT_TOPIC, payload: Uint8Array.of(1) })
         expect(await push()).to.include({ status: 'published' })
-        const tail = store.follow({ contentTopics: [CONTENT_TOPIC] })[Symbol.asyncIterator]()
+        const tail = follow(store, { contentTopics: [CONTENT_TOPIC] })[Symbol.asyncIterator]()
         const calls = [
           ...Array.from({ length: 50 }, push),
           tail.next(),

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { LightPushClient, StoreClient } from 'waku-light'
+import { follow, LightPushClient, StoreClient } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
 import { encodeStoreQueryResponse, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
@@ -44,7 +44,7 @@ describe("the filler for a node with Nagle's algorithm", () => {
   it('follows the requests of `follow` only while it catches up', async () => {
     const { server, store, countFillers } = await setUp()
     const start = server.timeBefore(0)
-    const loop = store.follow(criteria, {
+    const loop = follow(store, criteria, {
       after: new Date(0),
       intervalMs: 10,
       onProgress({ type }) {

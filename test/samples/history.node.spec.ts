@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
 import { filter, firstValueFrom, from, Observable } from 'rxjs'
-import { createFeed, type FeedState, LightPushClient, text as textCodec } from 'waku-light'
+import { createFeed, type FeedState, follow, LightPushClient, text as textCodec } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
 import { chromiumOptions } from '../helpers/browsers.ts'
@@ -165,7 +165,8 @@ describe('the recipes for reading history', () => {
     const store = await connect(service.address)
     const controller = new AbortController()
     let polls = 0
-    const messages = store.follow(
+    const messages = follow(
+      store,
       { contentTopics: [TOPIC] },
       {
         signal: controller.signal,
@@ -187,7 +188,7 @@ describe('the recipes for reading history', () => {
     const recipe = readRecipe(GUIDE, 'isShutdown')
     const scope = { node, contentTopics: [TOPIC], render: () => {} }
     const failing = {
-      follow: (criteria: object) => new StoreClient(node).follow(criteria, { overlapMs: 0 })
+      follow: (criteria: object) => follow(new StoreClient(node), criteria, { overlapMs: 0 })
     }
     expect(await codeOf(run(recipe, { ...scope, store: failing }))).to.equal('ERR_INVALID_ARGUMENT')
     const ending = run(recipe, { ...scope, store: new StoreClient(node) })

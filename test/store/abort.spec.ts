@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { ClosedError } from 'waku-light/errors'
-import { StoreClient, type WalkOptions } from 'waku-light/store'
+import { follow, StoreClient, type WalkOptions } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failure, failureOf, messageAt } from '../helpers/collect.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
@@ -48,7 +48,7 @@ const CALLS: Record<string, (client: StoreClient, options: WalkOptions) => Promi
   last: (client, options) => client.last(CRITERIA, 3, options),
   lookup: (client, options) => client.lookup([cursorOf(1)], options).next(),
   has: (client, options) => client.has([cursorOf(1)], options),
-  follow: (client, { signal, timeoutMs }) => client.follow(CRITERIA, { signal, timeoutMs }).next()
+  follow: (client, { signal, timeoutMs }) => follow(client, CRITERIA, { signal, timeoutMs }).next()
 }
 
 for (const [name, call] of Object.entries(CALLS)) {

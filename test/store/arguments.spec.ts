@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { StoreClient, sources } from 'waku-light/store'
+import { follow, StoreClient, sources } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import {
   decodeHistoryQueryBeta2,
@@ -68,15 +68,15 @@ describe('StoreClient, arguments', () => {
     const misspelt = { timeout: 5 } as object
     const calls: [string, () => unknown][] = [
       ['criteria.contentTopic', () => client.query({ contentTopic: CONTENT_TOPIC } as object)],
-      ['criteria.contentTopic', () => client.follow({ contentTopic: CONTENT_TOPIC } as object)],
+      ['criteria.contentTopic', () => follow(client, { contentTopic: CONTENT_TOPIC } as object)],
       ['criteria.from', () => client.lookup(hashes, { within: { from: 5n } as object })],
       ['timeout', () => client.query(CRITERIA, misspelt)],
       ['timeout', () => client.queryPages(CRITERIA, misspelt)],
       ['timeout', () => client.queryHashes(CRITERIA, misspelt)],
       ['timeout', () => client.last(CRITERIA, 1, misspelt)],
       ['direction', () => client.last(CRITERIA, 1, { direction: 'forward' } as object)],
-      ['timeout', () => client.follow(CRITERIA, misspelt)],
-      ['direction', () => client.follow(CRITERIA, { direction: 'backward' } as object)],
+      ['timeout', () => follow(client, CRITERIA, misspelt)],
+      ['direction', () => follow(client, CRITERIA, { direction: 'backward' } as object)],
       ['timeout', () => client.lookup(hashes, misspelt)],
       ['timeout', () => client.has(hashes, misspelt)],
       ['timeout', () => sources(2, misspelt)],

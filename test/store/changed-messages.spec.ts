@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { toHex } from 'waku-light/message'
-import { parallel, StoreClient, type StoredMessage, sources } from 'waku-light/store'
+import { follow, parallel, StoreClient, type StoredMessage, sources } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { failure } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
@@ -62,7 +62,7 @@ describe('StoreClient, if the app changes what it has got', () => {
       const leaving = new AbortController()
       const ended = failure(async () => {
         const options = { strategy, signal: leaving.signal }
-        for await (const message of store.follow({ contentTopics }, options)) {
+        for await (const message of follow(store, { contentTopics }, options)) {
           seen.push(change(message))
         }
       })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { createFeed, LightPushClient, StoreClient, text } from 'waku-light'
+import { createFeed, follow, LightPushClient, StoreClient, text } from 'waku-light'
 import { createMemoryArchive } from 'waku-light/archive'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode, type LightNode } from 'waku-light/node'
@@ -66,7 +66,7 @@ describe('an empty list of content topics', () => {
     let polls = 0
     const onProgress = () => ++polls === 3 && ending.abort('stop')
     const options = { filter, intervalMs: 10, signal: ending.signal, onProgress }
-    const following = store.follow({ ...none, timeStart: 0n }, options)
+    const following = follow(store, { ...none, timeStart: 0n }, options)
     expect(await failure(() => following.next())).to.equal('stop')
 
     const subscription = await filter.subscribe(none, () => {})

@@ -5,7 +5,7 @@ import { FilterClient } from 'waku-light/filter'
 import { LightPushClient } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createOutbox, isFinished, memoryStorage } from 'waku-light/outbox'
-import { StoreClient } from 'waku-light/store'
+import { follow, StoreClient } from 'waku-light/store'
 import { createSync } from 'waku-light/sync'
 import { collect, unlessUnsent } from '../helpers/collect.ts'
 import { type Network, TAG_BYTES } from './network.ts'
@@ -89,7 +89,7 @@ export class App {
       )
     }
     const app = this.#nextApp()
-    const news = store.follow({ contentTopics: [topicOf(app)] }, { intervalMs: 60_000 })
+    const news = follow(store, { contentTopics: [topicOf(app)] }, { intervalMs: 60_000 })
     await Promise.all([...calls, this.#call('query', app, () => news.next().then(() => OK))])
   }
 

@@ -7,6 +7,7 @@ import {
   type FeedOptions,
   type FeedState,
   type FollowOptions,
+  follow,
   StoreClient,
   sources
 } from 'waku-light/store'
@@ -75,10 +76,10 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       await pass(5_000)
       return { ...feed, states, shown, watch, leave, loadAll, readyMs }
     }
-    const follow = async (options: FollowOptions = {}) => {
+    const startFollowing = async (options: FollowOptions = {}) => {
       const [texts, ends]: string[][] = [[], []]
       const stop = new AbortController()
-      const messages = new StoreClient(await connect()).follow(CRITERIA, {
+      const messages = follow(new StoreClient(await connect()), CRITERIA, {
         ...options,
         codec,
         signal: stop.signal,
@@ -107,7 +108,7 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       fill,
       remove,
       open,
-      follow,
+      startFollowing,
       readPage,
       requests,
       downloaded
@@ -129,8 +130,8 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
 
     for (const only of [0, 1]) {
       it(`find what only node ${only} gets within two intervals`, async () => {
-        const { say, open, follow, pass } = create(2)
-        const [feed, { texts }] = [await open(), await follow()]
+        const { say, open, startFollowing, pass } = create(2)
+        const [feed, { texts }] = [await open(), await startFollowing()]
         for (const [index, data] of posts(0, 8).entries()) {
           say(data, { only, ageMs: 1 })
           await pass(7_000)
@@ -140,8 +141,11 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     }
 
     it('find a message that reaches one node 28 seconds late, among hundreds [slow]', async () => {
-      const { say, follow, pass } = create(2)
-      const { texts } = await follow({ after: new Date(Date.now() - MINUTE), intervalMs: 10_000 })
+      const { say, startFollowing, pass } = create(2)
+      const { texts } = await startFollowing({
+        after: new Date(Date.now() - MINUTE),
+        intervalMs: 10_000
+      })
       for (let index = 0; index < 600; index++) {
         say(`p${index}`, index % 7 === 0 ? { only: index % 2, ageMs: 28_000 } : {})
         await pass(100)
@@ -283,10 +287,10 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     })
 
     it('is read by follow from its start on, and each message is delivered once', async () => {
-      const { world, fill, follow, pass } = create(2)
+      const { world, fill, startFollowing, pass } = create(2)
       fill(700, (index) => (index % 2 ? 0 : -1))
       FAULTS.down(world, 0, MINUTE)
-      const { texts, ends } = await follow({ after: new Date(Date.now() - 601.5 * MINUTE) })
+      const { texts, ends } = await startFollowing({ after: new Date(Date.now() - 601.5 * MINUTE) })
       expect([texts.length, new Set(ends)]).to.deep.equal([300, new Set(['unverifiable'])])
       await pass(2 * MINUTE)
       expect([texts.length, ends.at(-1)]).to.deep.equal([600, 'complete'])
@@ -294,9 +298,9 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     })
 
     it('is not needed for follow to be complete as soon as both have answered', async () => {
-      const { fill, follow } = create(2)
+      const { fill, startFollowing } = create(2)
       fill(5, (index) => index % 2)
-      const { texts, ends } = await follow({ after: new Date(0), intervalMs: MINUTE })
+      const { texts, ends } = await startFollowing({ after: new Date(0), intervalMs: MINUTE })
       expect(ends).to.deep.equal(['unverifiable', 'complete'])
       expect(texts).to.have.members(posts(0, 5))
     })
@@ -493,9 +497,9 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     })
 
     it('lets follow deliver a late message once, none from before its start, and none again', async () => {
-      const { fill, say, remove, follow, pass } = create(2)
+      const { fill, say, remove, startFollowing, pass } = create(2)
       fill(5)
-      const { texts } = await follow({ after: new Date(Date.now() - 4.5 * MINUTE) })
+      const { texts } = await startFollowing({ after: new Date(Date.now() - 4.5 * MINUTE) })
       say('early', { ageMs: 5 * MINUTE })
       say('late', { only: 1, ageMs: 4 * MINUTE })
       remove('p3')
@@ -523,9 +527,9 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     for (const skewMs of [0, 2 * MINUTE, 1_440 * MINUTE]) {
       for (const count of [0, 5]) {
         it(`gets new posts and none of ${count} old ones, with a clock that is ${skewMs} ms ahead`, async () => {
-          const { fill, say, follow, pass } = create(2, { skewMs })
+          const { fill, say, startFollowing, pass } = create(2, { skewMs })
           fill(count, (index) => (index > 2 ? 1 : -1))
-          const { texts } = await follow()
+          const { texts } = await startFollowing()
           say('news')
           await pass(2 * MINUTE)
           expect(texts).to.deep.equal(['news'])
@@ -539,10 +543,10 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       ['is one of two sources', { strategy: sources(2) }]
     ] as const) {
       it(`leaves out the old posts of a node that was away at its start, and then ${name}`, async () => {
-        const { world, fill, say, follow, pass } = create(2)
+        const { world, fill, say, startFollowing, pass } = create(2)
         fill(5, () => 0)
         FAULTS.down(world, 0, 20_000)
-        const { texts } = await follow(options)
+        const { texts } = await startFollowing(options)
         await pass(15_000)
         FAULTS.down(world, 1, MINUTE)
         say('news')
@@ -552,10 +556,10 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     }
 
     it('delivers what is posted during an outage at its start', async () => {
-      const { world, fill, say, follow, pass } = create(1)
+      const { world, fill, say, startFollowing, pass } = create(1)
       fill(5)
       FAULTS.down(world, 0, MINUTE)
-      const { texts } = await follow()
+      const { texts } = await startFollowing()
       say('meanwhile')
       await pass(2 * MINUTE)
       expect(texts).to.deep.equal(['meanwhile'])
@@ -563,10 +567,10 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
 
     for (const skewMs of [0, 10 * MINUTE]) {
       it(`leaves out the old posts of a node that was away at its start, with a skew of ${skewMs} ms`, async () => {
-        const { world, fill, say, follow, pass } = create(2, { skewMs })
+        const { world, fill, say, startFollowing, pass } = create(2, { skewMs })
         fill(5, () => 0)
         FAULTS.down(world, 0, 2 * MINUTE)
-        const { texts } = await follow()
+        const { texts } = await startFollowing()
         say('news')
         await pass(4 * MINUTE)
         expect(texts).to.deep.equal(['news'])

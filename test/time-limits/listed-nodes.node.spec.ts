@@ -10,6 +10,7 @@ import {
   type DecodedPage,
   type FeedOptions,
   type FeedState,
+  follow,
   type MessagePage,
   type PageOptions,
   parallel,
@@ -1102,7 +1103,7 @@ describe('several listed nodes, in a simulation', () => {
     const { message, hash } = world.network.archive.rows[80]!
     const after = { timestamp: message.timestamp, messageHash: Buffer.from(hash, 'hex') }
     const types: string[] = []
-    const messages = store.follow(HISTORY, { after, onProgress: ({ type }) => types.push(type) })
+    const messages = follow(store, HISTORY, { after, onProgress: ({ type }) => types.push(type) })
     const reading = collect(messages)
     await world.clock.pass(10_000)
     await messages.return(undefined)

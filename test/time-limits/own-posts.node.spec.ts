@@ -1,5 +1,12 @@
 import { expect } from 'chai'
-import { createFeed, LightPushClient, type PushProgress, StoreClient, text } from 'waku-light'
+import {
+  createFeed,
+  follow,
+  LightPushClient,
+  type PushProgress,
+  StoreClient,
+  text
+} from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
 import type { FollowFilter } from 'waku-light/store'
 import { FakeFilter } from '../store/follow/feed.ts'
@@ -28,10 +35,10 @@ describe("a light node's own posts, in a simulation", () => {
         .length
     }
     /** Follows with an interval so long that only a push can cause a query. */
-    const follow = async (filter?: FollowFilter) => {
+    const startFollowing = async (filter?: FollowFilter) => {
       const [texts, stop] = [[] as string[], new AbortController()]
       const options = { codec, filter, intervalMs: 600_000, signal: stop.signal }
-      collectTexts(store.follow(CRITERIA, options), texts)
+      collectTexts(follow(store, CRITERIA, options), texts)
       setting.keep({ close: async () => stop.abort() })
       await pass(5_000)
       return { texts, stop }
@@ -63,7 +70,7 @@ describe("a light node's own posts, in a simulation", () => {
 
   it('share a few queries if they come in a burst', async () => {
     const { post, countQueries, follow } = await start()
-    const { texts } = await follow()
+    const { texts } = await startFollowing()
     const burst = Array.from({ length: 50 }, (_, index) => `${index}`)
     const queries = await countQueries(() => Promise.all(burst.map((data) => post(data))))
     expect(texts).to.deep.equal(burst)
@@ -72,7 +79,7 @@ describe("a light node's own posts, in a simulation", () => {
 
   it('cause about as many queries as polling would if they keep coming', async () => {
     const { world, post, countQueries, follow } = await start()
-    const { texts } = await follow()
+    const { texts } = await startFollowing()
     const keepPosting = () =>
       Promise.all(
         Array.from({ length: 300 }, (_, index) =>
@@ -86,7 +93,7 @@ describe("a light node's own posts, in a simulation", () => {
 
   it('cause no query for another topic, an ephemeral message or a reader that has ended', async () => {
     const { post, countQueries, follow } = await start()
-    const { stop } = await follow()
+    const { stop } = await startFollowing()
     expect(await countQueries(() => post('a', { contentTopic: '/nodes/1/other/text' }))).to.equal(0)
     expect(await countQueries(() => post('b', { ephemeral: true }))).to.equal(0)
     stop.abort()
@@ -95,13 +102,13 @@ describe("a light node's own posts, in a simulation", () => {
 
   it('are left to a live filter, however late that is', async () => {
     const { post, countQueries, follow } = await start()
-    await follow(new FakeFilter())
+    await startFollowing(new FakeFilter())
     expect(await countQueries(() => post('own'))).to.equal(0)
   })
 
   it("cost a reader with a filter no more than other people's", async () => {
     const { world, node, post, countQueries, follow } = await start()
-    const { texts } = await follow(new FilterClient(node))
+    const { texts } = await startFollowing(new FilterClient(node))
     const publish = async () => world.network.publish(ROOM, new TextEncoder().encode('other'))
     await countQueries(publish)
     const usual = await countQueries(publish)

@@ -6,6 +6,7 @@ import { createResume } from 'waku-light/resume'
 import {
   createFeed,
   type FollowOptions,
+  follow,
   type SourcesPage,
   StoreClient,
   sources
@@ -49,10 +50,14 @@ describe('restarts and sleep, in a simulation', () => {
     return { world, say, connect, run, pass, countRequests }
   }
 
-  function follow(store: StoreClient, options: FollowOptions, criteria = CRITERIA): string[] {
+  function startFollowing(
+    store: StoreClient,
+    options: FollowOptions,
+    criteria = CRITERIA
+  ): string[] {
     const texts: string[] = []
     const stop = new AbortController()
-    const messages = store.follow(criteria, { ...options, codec, signal: stop.signal })
+    const messages = follow(store, criteria, { ...options, codec, signal: stop.signal })
     collectTexts(messages, texts)
     setting.keep({ close: async () => stop.abort() })
     return texts
@@ -135,7 +140,7 @@ describe('restarts and sleep, in a simulation', () => {
     for (const fault of ['down', 'silent', 'hung'] as const) {
       it(`lets follow deliver what only a node has that was ${fault}, and nothing twice`, async () => {
         const { world, say, connect, pass } = create(2)
-        const texts = follow(new StoreClient(await connect()), { strategy })
+        const texts = startFollowing(new StoreClient(await connect()), { strategy })
         await pass(5_000)
         FAULTS[fault](world, 1, 200_000)
         say('rare', { only: 1 })
@@ -151,7 +156,7 @@ describe('restarts and sleep, in a simulation', () => {
     it('does not download more and more while a node stays away', async () => {
       const { world, say, connect, pass } = create(2)
       FAULTS.down(world, 1, FOREVER_MS)
-      follow(new StoreClient(await connect()), { strategy })
+      startFollowing(new StoreClient(await connect()), { strategy })
       for (let count = 0; count < 30; count++) {
         say('x'.repeat(1_000))
         await pass(10_000)
@@ -223,7 +228,7 @@ describe('restarts and sleep, in a simulation', () => {
         }
         FAULTS[isKnown ? 'hung' : 'silent'](world, 2, 30_000)
         const options = { intervalMs: 500, strategy: sources(1) }
-        const texts = follow(new StoreClient(node), options, { contentTopics: TOPICS })
+        const texts = startFollowing(new StoreClient(node), options, { contentTopics: TOPICS })
         await pass(45_000)
         say('news', { only: 0, topic: TOPICS[0] })
         await pass(1_500)
@@ -236,7 +241,7 @@ describe('restarts and sleep, in a simulation', () => {
       const { world, connect, pass, countRequests } = create(3, TWO_SHARDS)
       world.network.shards.set(1, [1])
       const store = new StoreClient(await connect(TWO_SHARDS))
-      follow(store, { strategy: sources(1) }, { contentTopics: TOPICS })
+      startFollowing(store, { strategy: sources(1) }, { contentTopics: TOPICS })
       await pass(20_000)
       expect([0, 1, 2].map((node) => countRequests(node, 'store') > 0)).to.deep.equal([
         true,

@@ -4,6 +4,7 @@ import {
   type Codec,
   type DecodedMessage,
   type DecodeProgress,
+  follow,
   json,
   LightPushClient,
   StoreClient,
@@ -193,7 +194,7 @@ describe('the clients with a codec, at a service node', () => {
   it('follow a page through a filter, and end with the node even if a codec is stuck', async () => {
     const codec = text()
     let isLive = false
-    const messages = store.follow(criteria, {
+    const messages = follow(store, criteria, {
       codec,
       after: await store.page(criteria, { codec }),
       filter: new FilterClient(node),

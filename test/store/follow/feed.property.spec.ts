@@ -3,6 +3,7 @@ import * as fc from 'fast-check'
 import { toDate, toHex } from 'waku-light/message'
 import {
   type FollowProgress,
+  follow,
   type PageOptions,
   STORE_BETA4,
   STORE_QUERY_3,
@@ -226,7 +227,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
             }
           }
           const options = { codec, after, filter, strategy, signal, onProgress }
-          for await (const { data, messageHash } of store.follow(criteria, options)) {
+          for await (const { data, messageHash } of follow(store, criteria, options)) {
             checkOrder(all.find((one) => toHex(one.messageHash) === messageHash)!)
             seen.push(data)
             await clock.sleep(given.handlingMs, signal)

@@ -1,6 +1,12 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
-import { type FollowProgress, STORE_BETA4, StoreClient, type StoredMessage } from 'waku-light/store'
+import {
+  type FollowProgress,
+  follow,
+  STORE_BETA4,
+  StoreClient,
+  type StoredMessage
+} from 'waku-light/store'
 import { decodeStoreQueryRequest, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { failure, failureOf, messageAt } from '../../helpers/collect.ts'
@@ -38,7 +44,7 @@ class Tail {
     this.peers = new FakePeers([peer])
     Date.now = () => this.nowMs
     const client = new StoreClient(this.peers, init)
-    this.#messages = client.follow(CRITERIA, {
+    this.#messages = follow(client, CRITERIA, {
       intervalMs: 0.01,
       overlapMs: 1000,
       signal: this.#controller.signal,
@@ -89,7 +95,7 @@ class Tail {
   }
 }
 
-describe('StoreClient.follow', () => {
+describe('follow', () => {
   restoreWallClock()
 
   it('delivers each new message once', async () => {
@@ -212,14 +218,14 @@ describe('StoreClient.follow', () => {
       throw new Error('not of this package')
     })
     const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
-      new StoreClient(peers).follow(CRITERIA).next()
+      follow(new StoreClient(peers), CRITERIA).next()
     )
     expect(error.cause).to.be.an('error')
   })
 
   it('sends no request before the first pull', () => {
     const peers = new FakePeers([])
-    new StoreClient(peers).follow(CRITERIA)
+    follow(new StoreClient(peers), CRITERIA)
     expect(peers.networkCalls).to.equal(0)
   })
 
@@ -236,7 +242,7 @@ describe('StoreClient.follow', () => {
     it(`rejects ${parameter} ${Object.values(options)[0]} immediately`, async () => {
       const peers = new FakePeers([])
       const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
-        new StoreClient(peers).follow(CRITERIA, options)
+        follow(new StoreClient(peers), CRITERIA, options)
       )
       expect(error.parameter).to.equal(parameter)
       expect(peers.networkCalls).to.equal(0)
@@ -246,7 +252,7 @@ describe('StoreClient.follow', () => {
   it('rejects an end time', async () => {
     const client = new StoreClient(new FakePeers([]))
     const criteria = { ...CRITERIA, timeEnd: 2n ** 62n }
-    const error = await failureOf('ERR_INVALID_ARGUMENT', () => client.follow(criteria))
+    const error = await failureOf('ERR_INVALID_ARGUMENT', () => follow(client, criteria))
     expect(error.parameter).to.equal('criteria.timeEnd')
   })
 })
@@ -268,7 +274,7 @@ async function heldKeys(run: (count: () => number) => Promise<void>): Promise<vo
   }
 }
 
-describe('StoreClient.follow, after a message with a future timestamp', () => {
+describe('follow, after a message with a future timestamp', () => {
   restoreWallClock()
 
   it('forgets messages older than its time window, except those that it compares', async () => {
@@ -284,7 +290,8 @@ describe('StoreClient.follow, after a message with a future timestamp', () => {
     await heldKeys(async (count) => {
       let questions = 0
       let most = 0
-      const messages = client.follow(
+      const messages = follow(
+        client,
         { contentTopics: [CONTENT_TOPIC] },
         {
           intervalMs: 0.01,
@@ -317,7 +324,7 @@ describe('StoreClient.follow, after a message with a future timestamp', () => {
   })
 })
 
-describe('StoreClient.follow, messages without a timestamp', () => {
+describe('follow, messages without a timestamp', () => {
   restoreWallClock()
 
   it('delivers each one once, even after newer messages with a timestamp', async () => {
@@ -331,7 +338,8 @@ describe('StoreClient.follow, messages without a timestamp', () => {
     const texts: string[] = []
     let questions = 0
     archive.add(messageAt(undefined, 'timeless'), PUBSUB_TOPIC, BigInt(NOW) * MS)
-    const messages = client.follow(
+    const messages = follow(
+      client,
       { contentTopics: [CONTENT_TOPIC], timeStart: BigInt(NOW - 5_000) * MS },
       {
         intervalMs: 0.01,
