@@ -43,7 +43,7 @@ describe("a light node's own posts, in a simulation", () => {
       await pass(5_000)
       return { texts, stop }
     }
-    return { world, node, store, lightPush, pass, post, countQueries, follow }
+    return { world, node, store, lightPush, pass, post, countQueries, startFollowing }
   }
 
   it('are in a feed right away, with the id of the event and the anchor of the result', async () => {
@@ -69,7 +69,7 @@ describe("a light node's own posts, in a simulation", () => {
   })
 
   it('share a few queries if they come in a burst', async () => {
-    const { post, countQueries, follow } = await start()
+    const { post, countQueries, startFollowing } = await start()
     const { texts } = await startFollowing()
     const burst = Array.from({ length: 50 }, (_, index) => `${index}`)
     const queries = await countQueries(() => Promise.all(burst.map((data) => post(data))))
@@ -78,7 +78,7 @@ describe("a light node's own posts, in a simulation", () => {
   })
 
   it('cause about as many queries as polling would if they keep coming', async () => {
-    const { world, post, countQueries, follow } = await start()
+    const { world, post, countQueries, startFollowing } = await start()
     const { texts } = await startFollowing()
     const keepPosting = () =>
       Promise.all(
@@ -92,7 +92,7 @@ describe("a light node's own posts, in a simulation", () => {
   })
 
   it('cause no query for another topic, an ephemeral message or a reader that has ended', async () => {
-    const { post, countQueries, follow } = await start()
+    const { post, countQueries, startFollowing } = await start()
     const { stop } = await startFollowing()
     expect(await countQueries(() => post('a', { contentTopic: '/nodes/1/other/text' }))).to.equal(0)
     expect(await countQueries(() => post('b', { ephemeral: true }))).to.equal(0)
@@ -101,13 +101,13 @@ describe("a light node's own posts, in a simulation", () => {
   })
 
   it('are left to a live filter, however late that is', async () => {
-    const { post, countQueries, follow } = await start()
+    const { post, countQueries, startFollowing } = await start()
     await startFollowing(new FakeFilter())
     expect(await countQueries(() => post('own'))).to.equal(0)
   })
 
   it("cost a reader with a filter no more than other people's", async () => {
-    const { world, node, post, countQueries, follow } = await start()
+    const { world, node, post, countQueries, startFollowing } = await start()
     const { texts } = await startFollowing(new FilterClient(node))
     const publish = async () => world.network.publish(ROOM, new TextEncoder().encode('other'))
     await countQueries(publish)

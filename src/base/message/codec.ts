@@ -4,9 +4,10 @@ import {
   InvalidArgumentError,
   InvalidMessageError
 } from '../../errors.ts'
-import { whenReady, withCatch } from '../lib/async/when-ready.ts'
+import { isPromise, whenReady, withCatch } from '../lib/async/when-ready.ts'
 import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
+import { FAILED_CHECK } from './content.ts'
 import { withoutDroppedKeys } from './dropped-keys.ts'
 import { assertNoLoss, describeChanges, type Json, listChanges, toJson } from './json-changes.ts'
 import type { WakuMessage } from './message.ts'
@@ -161,9 +162,10 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
       return withCatch(() => {
         assertDepth(encoded)
         const data: unknown = JSON.parse(encoded)
-        return schema
+        const checking = schema
           ? parseWith(schema, data)
           : whenReady(isValid && assertValid(data, isValid), () => ({ data }))
+        return isPromise(checking) ? checking.catch(markFailedCheck) : checking
       }, blameMessage)
     }
   }
@@ -248,6 +250,15 @@ function assertValid(value: unknown, isValid: Predicate): void | Promise<void> {
       throw new InvalidArgumentError('isValid', problem)
     }
   })
+}
+
+/** Marks the error of an asynchronous check that has rejected, and so has not said whether the data is valid. */
+function markFailedCheck(cause: unknown): never {
+  if (hasErrorCode(cause, 'ERR_INVALID_ARGUMENT')) {
+    throw cause
+  }
+  const error = Object.isExtensible(cause) ? (cause as Error) : new Error(String(cause), { cause })
+  throw Object.assign(error, { [FAILED_CHECK]: true })
 }
 
 /** Data that is invalid when it is read is not the fault of the reader's arguments. */

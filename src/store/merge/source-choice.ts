@@ -1,6 +1,6 @@
 import { isForbiddenSomewhere, isUnsupported } from '../../base/lib/verdict.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
-import { inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
+import { findNeeded, inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { MissingNode } from '../../base/peers/read-policy.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
@@ -169,12 +169,10 @@ export abstract class SourceChoice {
       const error = this.find(peer)?.failure?.error
       return !isUnsupported(error) && !isForbiddenSomewhere(error)
     })
-    const stated = hasTopics(criteria) ? [] : listed.map((one) => toStatedTopics(one, this.network))
-    const topics = new Set([...this.shards.map(({ pubsubTopic }) => pubsubTopic), ...stated.flat()])
-    const chosen = [...topics].flatMap((topic) =>
-      listed.filter((peer) => servesTopic(peer, topic, this.network)).slice(0, count)
-    )
-    return listed.filter((peer) => chosen.includes(peer))
+    const stated = (hasTopics(criteria) ? [] : listed)
+      .flatMap((peer) => toStatedTopics(peer, this.network))
+      .map((pubsubTopic) => ({ pubsubTopic }))
+    return findNeeded(listed, [...this.shards, ...stated], this.network, count)
   }
 
   /** True if a node needs to send only hashes, because another one sends the messages. */

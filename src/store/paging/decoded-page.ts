@@ -75,8 +75,7 @@ interface Side {
 /** Reads a page and decodes it. In place of messages that do not decode, it takes those of the neighbouring pages. */
 export async function readDecodedPage(
   init: HistoryPageInit,
-  decoder: MessageDecoder,
-  onPassed?: (message: StoredMessage) => void
+  decoder: MessageDecoder
 ): Promise<WithMissing<DecodedPage>> {
   const { size, target } = init
   const first = await readHistoryPage(init)
@@ -124,7 +123,6 @@ export async function readDecodedPage(
         return
       }
       passed[add](message)
-      onPassed?.(message)
       const decoded = await decoder.decode(message)
       if (decoded === undefined) {
         side.skipped++
