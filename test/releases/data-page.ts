@@ -5,8 +5,9 @@ import { deriveKey, encrypted, formatKey, loadKeyPair } from 'waku-light/encrypt
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { createOutbox, indexedDbStorage, isFinished } from 'waku-light/outbox'
+import { createPoster } from 'waku-light/post'
 import { createResume } from 'waku-light/resume'
-import { StoreClient } from 'waku-light/store'
+import { createFeed, StoreClient } from 'waku-light/store'
 import { waitFor } from '../helpers/wait-for.ts'
 import { restoreDatabases } from './indexed-db-dump.ts'
 
@@ -78,4 +79,20 @@ export async function finishChat(): Promise<object> {
   connection.resolve(node)
   await waitFor('the last message', () => chat.messages.at(-1)?.status === 'stored')
   return { key: formatKey(key), publicKey: formatKey(publicKey), offline, online: list() }
+}
+
+export async function finishPosts(contentTopic: string): Promise<object> {
+  const criteria = { contentTopics: [contentTopic] }
+  const feed = createFeed(new StoreClient(node), criteria, { codec: text() })
+  const { subscribe, getState } = createPoster(feed, { storage: 'guestbook' })
+  subscribe(() => {})
+  const failed = () => getState().pending.filter(({ status }) => status === 'failed')
+  await waitFor(
+    'the end of all posts',
+    () => failed().length + feed.getState().messages.length >= 3
+  )
+  return {
+    pending: getState().pending.map(({ key, data, error }) => [key, data, error?.reason]),
+    listed: feed.getState().messages.map(({ id, data }) => [id, data])
+  }
 }

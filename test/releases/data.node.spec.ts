@@ -21,6 +21,7 @@ import {
   type ServiceNodeOptions
 } from 'waku-light-service-node'
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
+import { recordLog } from '../../service-node/test/helpers/log.ts'
 import { metric } from '../../service-node/test/helpers/metric.ts'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
 import { prune as pruneArchive } from '../extras/archive/prune.ts'
@@ -48,7 +49,14 @@ const RELEASES = [
   '65bfeb9'
 ]
 const HISTORY = '/release/1/history/plain'
-const THREE_DAYS_MS = 3 * 24 * 3_600_000
+const DAY_MS = 24 * 3_600_000
+const THREE_DAYS_MS = 3 * DAY_MS
+const NODE_OPTIONS = {
+  clusterId: 66,
+  shardCount: 8,
+  standalone: true,
+  listen: ['/ip4/127.0.0.1/tcp/0/ws']
+}
 /** More than a page. */
 const MISSED = 120
 const countTo = (length: number) => Array.from({ length }, (_, index) => String(index))
@@ -98,10 +106,7 @@ describe('data that was stored', () => {
 
       async function start(database: string): Promise<void> {
         serviceNode = await createServiceNode({
-          clusterId: 66,
-          shardCount: 8,
-          standalone: true,
-          listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+          ...NODE_OPTIONS,
           database,
           keyFile: join(folder, 'node.key'),
           now: () => BigInt(nowMs) * 1_000_000n
@@ -428,6 +433,38 @@ describe('data that was stored', () => {
       }
     })
   }
+
+  describe('by a poster of 4b95265', () => {
+    const data = 'test/releases/4b95265/data'
+    const { contentTopic, keys, writtenAtMs } = JSON.parse(
+      readFileSync(`${data}/posts.json`, 'utf8')
+    )
+    const resources = new Resources()
+
+    afterEach(() => resources.release())
+
+    it('has the refused post with its reason, and sends the others under their keys', async function () {
+      skipWithout(CHROMIUM, this)
+      const nowMs = writtenAtMs + 3_600_000
+      const now = () => BigInt(nowMs) * 1_000_000n
+      const serviceNode = await resources.node({ ...NODE_OPTIONS, now })
+      browser ??= await chromium.launch(chromiumOptions())
+      const tab = await browser.newPage()
+      resources.add(() => tab.close())
+      await tab.goto(site.url, { timeout: 0 })
+      const dump = readFileSync(`${data}/posts-indexed-db.json`, 'utf8')
+      const args = [dump, serviceNode.multiaddrs, nowMs] as const
+      await tab.evaluate((args) => page.setUp(...args), args)
+      expect(await tab.evaluate((topic) => page.finishPosts(topic), contentTopic)).to.deep.equal({
+        pending: [[keys[0], 'refused', 'No ads']],
+        listed: [
+          [keys[1], 'unanswered'],
+          [keys[2], 'offline']
+        ]
+      })
+      expect(serviceNode.messageCount()).to.equal(2)
+    })
+  })
 })
 
 for (const kind of ['SQLite', 'PostgreSQL [slow]']) {
@@ -440,11 +477,8 @@ for (const kind of ['SQLite', 'PostgreSQL [slow]']) {
 
     async function start(options: ServiceNodeOptions) {
       const serviceNode = await resources.node({
-        clusterId: 66,
-        shardCount: 8,
-        standalone: true,
+        ...NODE_OPTIONS,
         resume: false,
-        listen: ['/ip4/127.0.0.1/tcp/0/ws'],
         retention: { maxAgeMs: 60_000 }, // A tombstone whose time is misread may expire.
         now: () => BigInt(firstMs + 10_000) * 1_000_000n,
         ...options
@@ -515,3 +549,72 @@ for (const kind of ['SQLite', 'PostgreSQL [slow]']) {
     })
   })
 }
+
+describe('two service nodes of 4b95265, of which the second lacks a late message', () => {
+  const data = 'test/releases/4b95265/data'
+  const { contentTopic, firstMs, position } = JSON.parse(
+    readFileSync(`${data}/two-nodes.json`, 'utf8')
+  )
+  const resources = new Resources()
+  let folder: string
+  let nowMs: number
+  let first: ServiceNode
+
+  function start(name: string, options?: ServiceNodeOptions): Promise<ServiceNode> {
+    return resources.node({
+      ...NODE_OPTIONS,
+      maxMessageBytes: 1_000, // With another limit, a node compares everything again.
+      database: join(folder, `${name}.db`),
+      now: () => BigInt(nowMs) * 1_000_000n,
+      ...options
+    })
+  }
+
+  async function connect(serviceNodes: readonly string[]): Promise<LightNode> {
+    const node = await createLightNode({ serviceNodes })
+    resources.add(() => node.close())
+    return node
+  }
+
+  async function read(serviceNodes: readonly string[], position?: string): Promise<string[]> {
+    const store = new StoreClient(await connect(serviceNodes))
+    const pages = store.queryPages({ contentTopics: [contentTopic] }, { codec: text(), position })
+    const texts = []
+    for await (const { messages } of pages) texts.push(...messages.map(({ data }) => data))
+    return texts
+  }
+
+  beforeEach(async () => {
+    folder = resources.directory()
+    cpSync(data, folder, { recursive: true })
+    nowMs = firstMs + 7 * DAY_MS
+    first = await start('first', { keyFile: join(folder, 'first.key') })
+  })
+
+  afterEach(() => resources.release())
+
+  it('give a position what it has missed while the first was down', async () => {
+    const { multiaddrs } = await start('second')
+    const texts = await read([...first.multiaddrs, ...multiaddrs], position)
+    expect(texts).to.deep.equal(['2', '3', '3.5', '4'])
+  })
+
+  it('give a position nothing twice while the first is still down', async () => {
+    const serviceNodes = [...first.multiaddrs, ...(await start('second')).multiaddrs]
+    await first.close()
+    expect(await read(serviceNodes, position)).to.deep.equal([])
+  })
+
+  it('compare their history again only from that message on', async () => {
+    // This one arrives on time, so only a node that has lost its progress finds it.
+    nowMs = firstMs + 1.5 * DAY_MS
+    const message = { contentTopic, data: '1.5', timestamp: new Date(nowMs) }
+    await new LightPushClient(await connect(first.multiaddrs)).push(message, { codec: text() })
+    expect(first.messageCount()).to.equal(7)
+    nowMs = firstMs + 7 * DAY_MS
+    const { logger, lines } = recordLog()
+    const second = await start('second', { peers: first.multiaddrs, logger })
+    await waitFor('the end', () => lines.some((line) => line.includes('finished fetching older')))
+    expect(await read(second.multiaddrs)).to.deep.equal(['0', '1', '2', '3', '3.5', '4'])
+  })
+})

@@ -34,6 +34,8 @@ const hasRooms = hasInbox && 'deleteForEveryone' in (await importAll('./channel'
 const hasCodecs = hasRooms && 'text' in (await importAll('.'))
 /** It holds back a message that is deleted before it is sent. */
 const hasWithdrawals = hasCodecs && release !== '1f4034c'
+/** It has posters, merges the history of two nodes, and fetches all the history of its peers. */
+const hasPosts = './post' in exports
 rmSync(data, { recursive: true, force: true })
 mkdirSync(data, { recursive: true })
 
@@ -45,6 +47,9 @@ const options = {
   maxMessageBytes: 1_000,
   listen: ['/ip4/127.0.0.1/tcp/0/ws']
 }
+const stopped = await createServiceNode(options)
+const nowhere = [...stopped.multiaddrs]
+await stopped.close()
 const postgres = isFirst ? undefined : await startPostgres(findPostgres())
 const peer = await createServiceNode({ ...options, database: postgres?.url })
 const node = await createServiceNode({
@@ -63,7 +68,8 @@ const folders = [
   'archive',
   'resume',
   'outbox',
-  ...(isFirst ? [] : ['channel', 'encryption'])
+  ...(isFirst ? [] : ['channel', 'encryption']),
+  ...(hasPosts ? ['post'] : [])
 ]
 const site = await serveTestPage(
   new URL('indexed-db-dump.ts', import.meta.url),
@@ -88,12 +94,13 @@ const facts = {
   ...(await tab.evaluate(writeArchive, node.multiaddrs)),
   messageAnchor: hasCodecs ? await tab.evaluate(readAnchor, node.multiaddrs) : undefined,
   ...(!isFirst && (await tab.evaluate(writeChannel, node.multiaddrs))),
-  ...(await tab.evaluate(writeOutbox, [node.multiaddrs, isFirst])),
+  ...(await tab.evaluate(writeOutbox, [node.multiaddrs, nowhere, isFirst])),
   messageCount: node.messageCount(),
   writtenAtMs: Date.now()
 }
 writeFileSync(`${data}/indexed-db.json`, `${await tab.evaluate('page.dumpDatabases()')}\n`)
 writeFileSync(`${data}/facts.json`, `${JSON.stringify(facts, null, 2)}\n`)
+if (hasPosts) await writePosts()
 await browser.close()
 site.close()
 await node.close()
@@ -101,6 +108,7 @@ await peer.close()
 rmSync(`${data}/sqlite.db-lock`, { force: true })
 if (postgres !== undefined) await dumpAndStop(postgres, 'postgres.sql')
 if ('remove' in node) await writeRemovals()
+if (hasPosts) await writeTwoNodes()
 
 async function dumpAndStop(postgres, file) {
   const dump = execFileSync('pg_dump', ['--inserts', '--no-owner', postgres.url], {
@@ -135,6 +143,86 @@ async function writeRemovals() {
   rmSync(`${data}/removals.db-lock`, { force: true })
   await dumpAndStop(postgres, 'removals.sql')
   writeFileSync(`${data}/removals.json`, `${JSON.stringify({ contentTopic, firstMs }, null, 2)}\n`)
+}
+
+/**
+ * Leaves two nodes that have fetched "0" to "4", which are days old. The second has them from the first, which then got "3.5" too.
+ * Keeps the position of a read that lost the first node after "1", and went on to the end.
+ */
+async function writeTwoNodes() {
+  const { LightPushClient, StoreClient, createLightNode, text } = await importAll('.', './node')
+  const contentTopic = '/release/1/two-nodes/plain'
+  const firstMs = Date.now() - 7 * 86_400_000
+  const startSource = async (days) => {
+    let nowMs = firstMs
+    const node = await createServiceNode({ ...options, now: () => BigInt(nowMs) * 1_000_000n })
+    const light = await createLightNode({ serviceNodes: node.multiaddrs })
+    for (const day of days) {
+      nowMs = firstMs + day * 86_400_000
+      const message = { contentTopic, data: String(day), timestamp: new Date(nowMs) }
+      await new LightPushClient(light).push(message, { codec: text() })
+    }
+    await light.close()
+    return node
+  }
+  const startCopy = async (name, peer, others) => {
+    const { promise, resolve } = Promise.withResolvers()
+    const info = (_, message) => message === 'finished fetching older history' && resolve()
+    const logger = { debug() {}, info, warn() {}, error: console.error }
+    const database = `${data}/${name}.db`
+    const peers = peer.multiaddrs
+    const node = await createServiceNode({ ...options, database, peers, logger, ...others })
+    await promise
+    return node
+  }
+  const [source, late] = [await startSource([0, 1, 2, 3, 4]), await startSource([3.5])]
+  const keyFile = `${data}/first.key`
+  let first = await startCopy('first', source, { keyFile })
+  await (await startCopy('second', first)).close()
+  await first.close()
+  first = await startCopy('first', late, { keyFile })
+  const second = await createServiceNode({ ...options, database: `${data}/second.db` })
+  const light = await createLightNode({ serviceNodes: [...first.multiaddrs, ...second.multiaddrs] })
+  const read = (options) =>
+    new StoreClient(light).queryPages({ contentTopics: [contentTopic] }, options)
+  let { position } = (await read({ pageLimit: 2 }).next()).value
+  await first.close()
+  for await (const page of read({ position })) position = page.position
+  for (const node of [light, second, source, late]) await node.close()
+  for (const name of ['first', 'second']) rmSync(`${data}/${name}.db-lock`, { force: true })
+  const facts = { contentTopic, firstMs, position }
+  writeFileSync(`${data}/two-nodes.json`, `${JSON.stringify(facts, null, 2)}\n`)
+}
+
+/** Leaves a post that an operator has refused, one that got no answer, and one that was written offline. */
+async function writePosts() {
+  const node = await createServiceNode({ ...options, validate: () => ({ reason: 'No ads' }) })
+  const tab = await browser.newPage()
+  await tab.goto(site.url)
+  const facts = await tab.evaluate(leavePosts, [node.multiaddrs, nowhere])
+  writeFileSync(`${data}/posts-indexed-db.json`, `${await tab.evaluate('page.dumpDatabases()')}\n`)
+  writeFileSync(`${data}/posts.json`, `${JSON.stringify(facts, null, 2)}\n`)
+  await node.close()
+}
+
+async function leavePosts([online, nowhere]) {
+  const contentTopic = '/release/1/posts/plain'
+  const open = async (serviceNodes) => {
+    const store = new page.StoreClient(await page.createLightNode({ serviceNodes }))
+    const feed = page.createFeed(store, { contentTopics: [contentTopic] }, { codec: page.text() })
+    return page.createPoster(feed, { storage: 'guestbook' })
+  }
+  const post = async (poster, text) => {
+    await poster.post(text)
+    await new Promise((done) => setTimeout(done, 2_000))
+  }
+  const poster = await open(online)
+  await post(poster, 'refused')
+  WebSocket.prototype.send = () => {}
+  await post(poster, 'unanswered')
+  await post(await open(nowhere), 'offline')
+  const keys = poster.getState().pending.map(({ key }) => key)
+  return { contentTopic, keys, writtenAtMs: Date.now() }
 }
 
 /** Publishes "0" to "11", fetches them with resume, and keeps the position after the first five, and the anchors around the last five. */
@@ -380,9 +468,9 @@ async function useMessageIds([commitment, file]) {
 }
 
 /** Leaves an entry for each thing that can happen to a message. Its id and its payload say which. */
-async function writeOutbox([serviceNodes, isFirst]) {
+async function writeOutbox([serviceNodes, nowhere, isFirst]) {
   const node = await page.createLightNode({ serviceNodes })
-  const unreachable = await page.createLightNode({ serviceNodes: ['/ip4/127.0.0.1/tcp/1'] })
+  const unreachable = await page.createLightNode({ serviceNodes: nowhere })
   const states = {}
   const send = async (id, node, isDone, options) => {
     const storage = page.indexedDbStorage('outbox')
