@@ -1,11 +1,10 @@
-// The page of rooms.bench.ts. It is also bundled with the last release, which may lack `usePost`.
+// The page of rooms.bench.ts. It is also bundled with the last release.
 import { createElement } from 'react'
 import { createRoot } from 'react-dom/client'
 import { createFeed, LightPushClient, StoreClient, text } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
-import * as hooks from 'waku-light/react'
+import { useFeed, usePost } from 'waku-light/react'
 
-const { useFeed, usePost } = hooks
 const codec = text()
 let node, store, criteria, total, older, state, post, onState
 
@@ -32,8 +31,7 @@ async function readPage(before) {
 
 function Room() {
   const feed = useFeed(node, criteria, { codec })
-  const poster = usePost?.(feed, { storage: 'bench' })
-  post = poster?.post ?? push
+  post = usePost(feed, { storage: 'bench' }).post
   setState(feed)
   return feed.messages.map(({ id, data }) => createElement('p', { key: id }, data))
 }

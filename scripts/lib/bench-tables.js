@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 /**
  * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure. Its results
  * are in `files`, which default to the name of the table. `shows` chooses among their rows, and `joins` merges those.
+ * In a heading, `RELEASE` stands for the release that was measured beside this version.
  *
  * @type {Record<string, { files?: string[], isTurned?: boolean, shows?: (row: object) => boolean, joins?: (rows: object[]) => object[], columns: Record<string, string> }>}
  */
@@ -60,11 +61,11 @@ const TABLES = {
     columns: {
       task: '',
       ms: 'time (ms)',
-      releaseMs: 'in 0.8.0',
+      releaseMs: 'in RELEASE',
       kB: 'data (kB)',
-      releaseKB: 'in 0.8.0',
+      releaseKB: 'in RELEASE',
       cpuMs: 'CPU (ms)',
-      releaseCpuMs: 'in 0.8.0'
+      releaseCpuMs: 'in RELEASE'
     }
   },
   core: {
@@ -202,7 +203,8 @@ export function readBenchTables() {
     const turned = Object.entries(columns).map(([key, heading]) => {
       if (!rows.some((row) => key in row)) throw new Error(`the results of ${name} have no ${key}`)
       const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
-      return [heading, ...values.map((value) => value?.toLocaleString('en') ?? '')]
+      const label = heading.replace('RELEASE', versions.release)
+      return [label, ...values.map((value) => value?.toLocaleString('en') ?? '')]
     })
     return {
       name,
