@@ -1,15 +1,18 @@
 // Reads the samples of the latest release, as a reader has them after following docs/reference/upgrading.md.
 import { readFileSync } from 'node:fs'
 
-export const RELEASE_FOLDER = 'test/releases/a7bfd68'
+export const RELEASE_FOLDER = 'test/releases/4b95265'
 export const RELEASED_SAMPLES = `${RELEASE_FOLDER}/samples.md`
 
 /** The upgrade steps that samples need, each with the edit that it asks for. An edit adds no lines. */
 const UPGRADES = [
   {
-    step: 'Pass `messageIds` to `createProver`.',
-    samples: ['rln/README.md:17', 'rln/README.md:42'],
-    edit: (code: string) => code.replace('createProver({', "createProver({ messageIds: 'all',")
+    step: 'Replace `store.follow(criteria, options)` with `follow(store, criteria, options)`.',
+    samples: ['docs/history.md:83', 'docs/history.md:126'],
+    edit: (code: string) =>
+      code
+        .replace('```ts\n', "$&import { follow } from 'waku-light'; ")
+        .replace('store.follow(', 'follow(store, ')
   }
 ]
 

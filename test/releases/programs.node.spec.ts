@@ -11,16 +11,15 @@ import { EXPECTATIONS } from './expectations.ts'
 
 const ONLY_COMPILED = [
   // These need Angular or Next.js.
-  'docs/channels/frameworks.md:216',
+  'docs/channels/frameworks.md:155',
   'docs/channels/server-feed.md:31',
-  'docs/channels/server-feed.md:70',
-  'docs/feed.md:271',
-  'docs/feed.md:291',
+  'docs/channels/server-feed.md:69',
+  'docs/feed.md:305',
+  'docs/feed.md:325',
   'docs/more/public-networks.md:36', // It names a public node.
-  'docs/more/public-networks.md:72', // Its key is a placeholder.
   'rln/README.md:17', // Both need the crate.
-  'rln/README.md:42',
-  'service-node/docs/deploying.md:182' // It needs a command line and a login server.
+  'rln/README.md:43',
+  'service-node/docs/deploying.md:183' // It needs a command line and a login server.
 ]
 const TOR = "'socks5://127.0.0.1:9050'"
 
