@@ -7,7 +7,6 @@ import {
 import { isPromise, whenReady, withCatch } from '../lib/async/when-ready.ts'
 import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
-import { FAILED_CHECK } from './content.ts'
 import { withoutDroppedKeys } from './dropped-keys.ts'
 import { assertNoLoss, describeChanges, type Json, listChanges, toJson } from './json-changes.ts'
 import type { WakuMessage } from './message.ts'
@@ -16,6 +15,8 @@ import { explainIssue, isSchema, parseWith, type StandardSchema } from './schema
 /** Deeper JSON overflows the stack of code that copies or renders it. */
 const MAX_JSON_DEPTH = 1000
 export const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
+/** Set on the error of an asynchronous check that has rejected, and so has not said whether the data is valid. */
+export const FAILED_CHECK: unique symbol = /* @__PURE__ */ Symbol.for('waku-light.failedCheck')
 
 /** Information about the message being encoded, which a client or a channel passes to the codec. */
 export interface EncodeContext {
@@ -252,7 +253,7 @@ function assertValid(value: unknown, isValid: Predicate): void | Promise<void> {
   })
 }
 
-/** Marks the error of an asynchronous check that has rejected, and so has not said whether the data is valid. */
+/** A check that says no has led to an error of ours. */
 function markFailedCheck(cause: unknown): never {
   if (hasErrorCode(cause, 'ERR_INVALID_ARGUMENT')) {
     throw cause

@@ -16,9 +16,6 @@ export const REDATERS: WeakMap<
   (writtenAt: bigint) => Promise<Uint8Array<ArrayBuffer>>
 > = /* @__PURE__ */ new WeakMap()
 
-/** Set on the error of an app's asynchronous check, if that has rejected. A later attempt may decode the message. */
-export const FAILED_CHECK: unique symbol = /* @__PURE__ */ Symbol.for('waku-light.failedCheck')
-
 const USE_PROTOBUF = 'for a protobuf message type, pass protobuf(Type)'
 
 /**

@@ -8,7 +8,7 @@ import {
   judge,
   REFUSAL_RETRY_MS
 } from '../../base/lib/verdict.ts'
-import { findNeeded, inListedOrder, MERGED_NODES } from '../../base/peers/listed.ts'
+import { findNeeded, MERGED_NODES } from '../../base/peers/listed.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
 import { type ReadPolicy, WORKING_NODES } from '../../base/peers/read-policy.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
@@ -286,17 +286,17 @@ export class StoreNodes {
     // Once a node has stated its shards, the network is known.
     const criteria = peers.some(({ shards }) => shards?.length) && this.#group.sample()
     const network = criteria && (await servicePeers?.network(signal))
-    if (!criteria || !network) {
-      return { ranked: rankByShards(peers, () => 1), listed: inListedOrder(peers) }
-    }
-    const requests = toSubQueries(criteria, network)
-    const served = (peer: ServicePeer): number => countServed(peer, requests, network)
-    // A node that turns out to be unfit makes room for the next, so all of them count.
-    const listed = findNeeded(peers, requests, network, Infinity)
-    return {
-      ranked: rankByShards(peers, served),
-      listed: peers.some(served) ? listed : inListedOrder(peers)
-    }
+    const requests = criteria && network ? toSubQueries(criteria, network) : [{}]
+    const served = (peer: ServicePeer): number =>
+      network ? countServed(peer, requests, network) : 1
+    // A node that turns out to be unfit makes room for the next, so there is no limit.
+    const listed = findNeeded(
+      peers,
+      peers.some(served) ? requests : [{}],
+      network || undefined,
+      Infinity
+    )
+    return { ranked: rankByShards(peers, served), listed }
   }
 
   #limit(request: Deadline, ms: number, isOver = (): boolean => true): void {

@@ -15,14 +15,6 @@ export class Rechecks {
   #bytes = 0
   #isRunning = false
 
-  get messages(): StoredMessage[] {
-    return [...this.#tries.keys()]
-  }
-
-  has(message: StoredMessage): boolean {
-    return this.#tries.has(message)
-  }
-
   /** Notes how the decoding of a message has ended. */
   readonly note = (message: StoredMessage, hasCheckFailed: boolean): void => {
     const tries = (this.#tries.get(message) ?? -1) + 1
@@ -34,20 +26,17 @@ export class Rechecks {
     }
   }
 
-  /** Tries messages again, one after the other, unless a slow check is still busy with the last review's. */
-  async run(
-    messages: readonly StoredMessage[],
-    recheck: (message: StoredMessage) => Promise<void>
-  ): Promise<void> {
-    if (!this.#isRunning) {
-      this.#isRunning = true
-      try {
-        for (const message of messages.filter((one) => this.has(one))) {
-          await recheck(message)
-        }
-      } finally {
-        this.#isRunning = false
+  /** Tries the messages again after a review, unless a slow check is still busy with them. Those that fail during it wait for the next. */
+  async run(review: Promise<void>, recheck: (one: StoredMessage) => Promise<void>): Promise<void> {
+    const due = this.#isRunning ? [] : [...this.#tries.keys()]
+    this.#isRunning ||= due.length > 0
+    try {
+      await review
+      for (const message of due) {
+        await recheck(message)
       }
+    } finally {
+      this.#isRunning &&= due.length === 0
     }
   }
 }
