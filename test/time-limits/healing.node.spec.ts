@@ -361,7 +361,7 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     })
   })
 
-  describe('the comparison of the newest posts', () => {
+  describe('the review', () => {
     it('drops a post that both nodes lack, and lists it again if it comes back', async () => {
       const { network, nodes, fill, remove, open, pass } = create(2)
       fill(5)
@@ -387,13 +387,37 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       expect(feed.shown()).to.deep.equal(posts(35, 55))
     })
 
-    it('covers 100 posts, and goes on if those have expired', async () => {
-      const { nodes, fill, remove, open, pass } = create(1)
+    it('covers 100 older posts in turn, and starts again at the newest of them', async () => {
+      const { fill, say, remove, open, pass, network, requests } = create(2)
+      fill(350)
+      const feed = await open({ pageSize: 350, hasFilter: true })
+      const { length } = network.exchanges
+      const countLists = () =>
+        requests(length).filter(({ answerBytes }) => answerBytes > 1_500).length
+      say('late', { only: 1, ageMs: 345.5 * MINUTE })
+      await pass(6 * MINUTE)
+      expect([feed.shown().length, countLists()]).to.deep.equal([350, 2 * 4])
+      await pass(MINUTE)
+      expect(feed.shown()).to.deep.equal([...posts(0, 6), 'late', ...posts(6, 350)])
+      remove('p200')
+      remove('p100', [network.apart.get(0)!])
+      await pass(MINUTE)
+      expect(feed.shown()).to.include('p100').and.not.include('p200')
+    })
+
+    it('takes one request at each node for 100 posts, even if there are older ones', async () => {
+      const { fill, open, pass, network, requests } = create(2)
+      fill(150)
+      await open({ pageSize: 100, hasFilter: true })
+      const { length } = network.exchanges
+      await pass(10 * MINUTE)
+      expect(requests(length)).to.have.length.at.most(16)
+    })
+
+    it('goes on if the posts have expired', async () => {
+      const { nodes, fill, open, pass } = create(1)
       fill(300)
       const feed = await open({ pageSize: 300 })
-      remove('p199')
-      await pass(MINUTE)
-      expect(feed.shown()).to.have.length(300)
       nodes[0]!.archive.keep(10)
       await pass(3 * MINUTE)
       expect(feed.shown()).to.deep.equal(posts(290, 300))

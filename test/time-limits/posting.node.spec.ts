@@ -361,8 +361,8 @@ describe('a poster, in a simulation', () => {
       expect(() => createPoster(feed, options as never)).to.throw('storage must be a name')
     }
     expect(() => createPoster(feed, { storage: 'a', codec: 1 } as never)).to.throw('codec is not')
-    expect(() => createPoster({ ...feed, loadOlder: async () => {} }, { storage: false })).to.throw(
-      'feed must be'
-    )
+    expect(() =>
+      createPoster({ ...feed, internals: undefined } as never, { storage: false })
+    ).to.throw('feed must be')
   })
 })

@@ -178,7 +178,7 @@ describe('restarts and sleep, in a simulation', () => {
       expect(downloads).to.have.length(1)
     })
 
-    it('offers the older messages of a feed soon after its first node has hung for long', async () => {
+    it('adds the older messages to a feed soon after its first node has hung for long', async () => {
       const { world, say, connect, run, pass } = create(2)
       for (let index = 0; index < 12; index++) {
         say(`m${index}`, { only: index < 4 ? 0 : -1, ageMs: 3_600_000 - 60_000 * index })
@@ -191,9 +191,9 @@ describe('restarts and sleep, in a simulation', () => {
       await run(feed.loadOlder())
       expect(feed.getState().hasOlder).to.equal(false)
       await pass(620_000)
-      const { hasOlder } = feed.getState()
+      const { messages, isPartial } = feed.getState()
       leave()
-      expect(hasOlder).to.equal(true)
+      expect([messages.length, isPartial]).to.deep.equal([12, false])
     })
 
     it('fills the pages of a feed when a node is back, although another one is gone', async () => {

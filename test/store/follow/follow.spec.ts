@@ -130,13 +130,16 @@ describe('follow', () => {
     tail.nowMs += 10_000
     tail.add(NOW + 10, 'a')
     await tail.settle()
+    // The poll that has brought the message began before it, and so has not moved the start that far.
+    await tail.settle(2)
+    const { length } = tail.starts()
     tail.nowMs = NOW - 100_000 // the clock is set back
     await tail.settle(3)
     await tail.stop()
     expect(tail.texts).to.deep.equal(['a'])
     // The first request asks for the newest message.
     expect(tail.starts().slice(0, 2)).to.deep.equal([-1n, BigInt(NOW) * MS])
-    expect(new Set(tail.starts().slice(2))).to.deep.equal(new Set([BigInt(NOW + 8) * MS]))
+    expect(new Set(tail.starts().slice(length))).to.deep.equal(new Set([BigInt(NOW + 8) * MS]))
   })
 
   it('misses nothing after a message with a timestamp in the future [RE-9]', async () => {
