@@ -186,7 +186,99 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     })
   })
 
+  describe('with a filter', () => {
+    for (const [name, fault] of Object.entries(FAULTS)) {
+      for (const away of [0, 1]) {
+        it(`a pushed post is shown within two seconds when node ${away} turns ${name}`, async () => {
+          const { world, fill, say, open, pass } = create(2)
+          fill(5)
+          const feed = await open({ hasFilter: true })
+          for (const [index, data] of posts(5, 17).entries()) {
+            if (index === 3) fault(world, away, 10 * MINUTE)
+            say(data)
+            const ms = await setting.time(() => setting.until(() => feed.shown().includes(data)))
+            expect(ms, data).to.be.below(2_000)
+            await pass(3_300)
+          }
+        })
+      }
+    }
+
+    it('a post that is not pushed is a minute late, or two if only one node has it', async () => {
+      const { fill, say, open, pass } = create(2)
+      fill(5)
+      const feed = await open({ hasFilter: true })
+      for (const only of [-1, 0, 1, -1, 1, 0]) {
+        await pass(9 * MINUTE + 7_000)
+        const count = feed.shown().length + 1
+        say(`p${count}`, { only, ageMs: 1 })
+        await pass((only < 0 ? 1 : 2) * MINUTE + 1_000)
+        expect(feed.shown()).to.have.length(count)
+      }
+    })
+  })
+
+  describe('with sources', () => {
+    it('follow catches up without reading either node again', async () => {
+      const { fill, startFollowing, requests } = create(2)
+      fill(1_000, (index) => (index % 3) - 1)
+      const options = { after: new Date(0), strategy: sources(2), intervalMs: MINUTE }
+      const { texts, ends } = await startFollowing(options)
+      expect([texts, ends]).to.deep.equal([posts(0, 1_000), ['complete']])
+      expect(requests()).to.have.length(2 * 7)
+    })
+
+    it('a feed is partial while a merge goes on without the second node, but not the third', async () => {
+      const { world, fill, say, open, pass } = create(3)
+      fill(5)
+      const feed = await open({ strategy: sources(3) })
+      FAULTS.down(world, 2, FOREVER_MS)
+      await pass(2 * MINUTE)
+      expect(feed.getState().isPartial).to.equal(false)
+      FAULTS.down(world, 1, 2 * MINUTE)
+      say('p5', { only: 1, ageMs: 1 })
+      await pass(10_000)
+      expect(feed.getState().isPartial).to.equal(true)
+      for (const data of posts(6, 126)) {
+        say(data)
+        await pass(1_000)
+      }
+      await pass(2 * MINUTE)
+      expect([feed.shown(), feed.getState().isPartial]).to.deep.equal([posts(0, 126), false])
+    })
+  })
+
   describe('a node that is away', () => {
+    for (const leavesMs of [50, 250, 450]) {
+      it(`is read again for a feed that was left ${leavesMs} ms into catching up with it`, async () => {
+        const { world, network, fill, open, pass, requests } = create(2)
+        fill(400, (index) => (index % 10 === 5 ? 1 : -1))
+        FAULTS.down(world, 1, MINUTE)
+        const feed = await open({ pageSize: 50 })
+        await feed.loadAll()
+        const { length } = network.exchanges
+        const isAsked = () => requests(length).some(({ socket }) => socket.node === 1)
+        await world.passUntil(isAsked, 3 * MINUTE, 50)
+        await pass(leavesMs)
+        feed.leave()
+        await pass(200)
+        const leave = feed.watch()
+        await world.passUntil(() => !feed.getState().isPartial, MINUTE, 50)
+        leave()
+        expect(feed.shown()).to.deep.equal(posts(0, 400))
+      })
+    }
+
+    it("gives an older page the posts that have the time of the list's first one", async () => {
+      const { world, say, open, pass } = create(2)
+      posts(0, 40).forEach((data, index) => say(data, { only: index % 2 ? 1 : -1, ageMs: MINUTE }))
+      const feed = await open({ pageSize: 5 })
+      FAULTS.down(world, 1, MINUTE)
+      await feed.loadAll()
+      await pass(3 * MINUTE)
+      expect(feed.shown()).to.have.members(posts(0, 40))
+    })
+
     for (const [away, fault] of [
       [0, 'down'],
       [1, 'hung'],
