@@ -205,11 +205,14 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
     }
 
     it('a post that is not pushed is a minute late, or two if only one node has it', async () => {
-      const { fill, say, open, pass } = create(2)
+      const { world, fill, say, open, pass, requests } = create(2)
       fill(5)
       const feed = await open({ hasFilter: true })
       for (const only of [-1, 0, 1, -1, 1, 0]) {
-        await pass(9 * MINUTE + 7_000)
+        await pass(9 * MINUTE)
+        const { length } = requests()
+        await world.passUntil(() => requests().length > length, 2 * MINUTE)
+        await pass(1_000)
         const count = feed.shown().length + 1
         say(`p${count}`, { only, ageMs: 1 })
         await pass((only < 0 ? 1 : 2) * MINUTE + 1_000)
