@@ -1,4 +1,4 @@
-// Names the cure for common mistakes. Only `StoreClient` and feeds use it.
+// Names the cure for common mistakes. Only `StoreClient`, `follow` and feeds use it.
 
 import { assertKnownKeys, assertObject } from '../base/lib/checks.ts'
 import { type Criteria, normalizeCriteria, type StoreCriteria } from './model/criteria.ts'

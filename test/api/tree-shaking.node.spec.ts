@@ -12,6 +12,7 @@ const manifest = JSON.parse(readFileSync(new URL('package.json', root), 'utf8'))
 describe('the built package [slow]', () => {
   for (const [name, files] of Object.entries({
     protobuf: /^\/\/ dist\/base\/message\/protobuf/m,
+    follow: /^\/\/ dist\/store\/follow\//m,
     createFeed: /^\/\/ dist\/store\/feed\//m
   })) {
     it(`has the code of \`${name}\` only in a bundle that imports it`, async () => {

@@ -186,11 +186,8 @@ describe('the recipes for reading history', () => {
     const service = closeLater(await startHistoryNode(0))
     const node = closeLater(await createLightNode({ serviceNodes: [service.address] }))
     const recipe = readRecipe(GUIDE, 'isShutdown')
-    const scope = { node, contentTopics: [TOPIC], render: () => {} }
-    const failing = {
-      follow: (criteria: object) => follow(new StoreClient(node), criteria, { overlapMs: 0 })
-    }
-    expect(await codeOf(run(recipe, { ...scope, store: failing }))).to.equal('ERR_INVALID_ARGUMENT')
+    const scope = { follow, node, contentTopics: [TOPIC], render: () => {} }
+    expect(await codeOf(run(recipe, { ...scope, store: {} }))).to.equal('ERR_INVALID_ARGUMENT')
     const ending = run(recipe, { ...scope, store: new StoreClient(node) })
     await node.ready('store')
     await node.close()

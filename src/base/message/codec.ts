@@ -128,7 +128,8 @@ export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, I
  *
  * @param isValid - checks that a value is a valid message for your app, since anyone can publish
  * anything on a topic. Even on the sender's side, it must accept the value after JSON conversion,
- * when a `Date` has become a string. It returns a boolean, or a promise of one.
+ * when a `Date` has become a string. It returns a boolean, or a promise of one. If that promise
+ * rejects, a feed or `follow` tries the message again later.
  *
  * @example
  * ```ts
