@@ -2,7 +2,6 @@ import { expect } from 'chai'
 import { type Codec, follow, json } from 'waku-light'
 import { encrypted } from 'waku-light/encryption'
 import { fromMilliseconds } from 'waku-light/internal'
-import { failure } from '../../helpers/collect.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 import { CRITERIA, put } from '../follow/feed.ts'
@@ -31,7 +30,7 @@ describe('an asynchronous check that rejects', () => {
     (await check(value)) ? { value: value as number } : { issues: [{ message: 'banned' }] }
   const predicate = json<number>(check)
   const schema = json<number>({ '~standard': { version: 1, vendor: 'app', validate } })
-  const fail = (reason: unknown = new TypeError('fetch failed')) => Promise.reject(reason as Error)
+  const fail = (reason: unknown = new TypeError('fetch failed')) => Promise.reject(reason)
 
   /** Each starts to read from the newest page, and returns a function that tells what it has. */
   const READERS = {
@@ -44,9 +43,10 @@ describe('an asynchronous check that rejects', () => {
     async follow(codec: Codec<number>) {
       const seen: number[] = []
       const messages = follow(room.store, CRITERIA, { codec, after: new Date(0) })
-      void failure(async () => {
+      const read = async () => {
         for await (const { data } of messages) seen.push(data)
-      })
+      }
+      read().catch(() => {})
       await clock.pass(1_000)
       return () => seen.toSorted((a, b) => a - b)
     }
@@ -181,6 +181,22 @@ describe('an asynchronous check that rejects', () => {
     expect(states.map(({ messages }) => messages.length)).to.deep.equal([0, 1])
   })
 
+  it("doesn't use up its tries if a feed is left and reopened", async () => {
+    room.fill(0, 1)
+    decide = () => fail()
+    const { watch, shown } = room.open({ codec: predicate })
+    for (let count = 0; count < 5; count++) {
+      const leave = watch()
+      await clock.pass(3_000)
+      leave()
+      await clock.pass(1_000)
+    }
+    decide = () => true
+    watch()
+    await clock.pass(2 * MINUTE)
+    expect(shown()).to.deep.equal([0])
+  })
+
   it('counts as undecodable once in follow', async () => {
     room.fill(0, 1)
     decide = () => fail()
@@ -191,7 +207,7 @@ describe('an asynchronous check that rejects', () => {
       onProgress: ({ type, detail }) =>
         type === 'codec:undecodable' && counts.push(detail.undecodable)
     })
-    void failure(() => messages.next())
+    messages.next().catch(() => {})
     await clock.pass(30 * MINUTE)
     expect([counts, checked.length]).to.deep.equal([[1], 4])
   })
