@@ -204,6 +204,22 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       }
     }
 
+    it('a hung node holds up neither a post nor a page after the round trip has grown', async () => {
+      const { world, fill, say, open } = create(2)
+      fill(30)
+      const feed = await open({ hasFilter: true })
+      for (const node of [0, 1]) world.link.distancesMs.set(node, 300)
+      FAULTS.hung(world, 0, FOREVER_MS)
+      for (const data of posts(30, 40)) {
+        say(data)
+        const ms = await setting.time(() => setting.until(() => feed.shown().includes(data)))
+        expect(ms, data).to.be.below(4_000)
+        await world.clock.pass(3_300)
+      }
+      expect(await setting.time(feed.loadOlder)).to.be.below(4_000)
+      expect(feed.getState().isPartial).to.equal(true)
+    })
+
     it('a post that is not pushed is a minute late, or two if only one node has it', async () => {
       const { world, fill, say, open, pass, requests } = create(2)
       fill(5)
@@ -231,7 +247,50 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       expect(requests()).to.have.length(2 * 7)
     })
 
-    it('a feed is partial while a merge goes on without the second node, but not the third', async () => {
+    it('follow reads what a merge has missed at a node, once that is back', async () => {
+      const { world, say, startFollowing, pass } = create(2)
+      const { texts, ends } = await startFollowing({ after: new Date(0), strategy: sources(2) })
+      FAULTS.down(world, 1, 2 * MINUTE)
+      say('p0', { only: 1, ageMs: 1 })
+      for (const data of posts(1, 111)) {
+        await pass(1_000)
+        say(data)
+        if (data === 'p10') expect(ends.at(-1)).to.equal('unverifiable')
+      }
+      await pass(2 * MINUTE)
+      expect([texts, ends.at(-1)]).to.deep.equal([[...posts(1, 111), 'p0'], 'complete'])
+    })
+
+    it('a feed downloads no post twice, also after a pause', async () => {
+      const { fill, say, open, pass, downloaded } = create(2)
+      fill(5)
+      const feed = await open({ strategy: sources(2) })
+      for (const data of posts(5, 10)) {
+        say(data, { bytes: 50_000 })
+        await pass(7_000)
+      }
+      feed.leave()
+      await pass(1_000)
+      const leave = feed.watch()
+      await pass(MINUTE)
+      leave()
+      expect([feed.shown(), Math.floor(downloaded() / 50_000)]).to.deep.equal([posts(0, 10), 5])
+    })
+
+    it('a feed reads a page again at a third node, which the merge may have gone on without', async () => {
+      const { world, fill, open, pass } = create(3)
+      fill(100, (index) => (index % 10 ? -1 : 2))
+      const feed = await open({
+        strategy: sources(3),
+        around: new Date(Date.now() - 90.5 * MINUTE)
+      })
+      FAULTS.down(world, 2, 20_000)
+      await world.waitFor(feed.loadNewer(), MINUTE)
+      await pass(40_000)
+      expect(feed.shown()).to.include.members(['p30', 'p40'])
+    })
+
+    it('a feed is partial while the second node is down, but not for the third', async () => {
       const { world, fill, say, open, pass } = create(3)
       fill(5)
       const feed = await open({ strategy: sources(3) })

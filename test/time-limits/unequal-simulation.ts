@@ -452,7 +452,9 @@ export class UnequalSimulation {
       yield `is incomplete without a trouble (${error?.message})`
     }
     // A node that was never reached may serve any shard, so all up to the first that does can be the first.
-    const first = Math.max(...contentTopics.map((one) => this.#serversOf(one)[0]!))
+    // `has` names no topics, so a hash that no node has may be on any shard.
+    const topics = kind === 'has' ? Object.keys(this.#scenario.counts) : contentTopics
+    const first = Math.max(...topics.map((one) => this.#serversOf(one)[0]!))
     const mayThrow = met.some((one) => isOwn(one) || one.node <= first)
     if (isStrict(reader) && error && !mayThrow) {
       yield `throws although the first node works (${error.message})`

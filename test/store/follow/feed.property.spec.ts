@@ -286,7 +286,10 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
           )
           const once = all.length * (PAYLOAD_BYTES + FRAME_BYTES)
           // A node that goes away in the middle of a comparison costs two downloads of the window.
-          expect(link.contentBytes).to.be.at.most((isFirstGone ? 3 : 1) * once + 30 * link.requests)
+          // This link shows no progress, so a page that takes over a second is also asked of the other node.
+          expect(link.contentBytes - link.hedgedBytes).to.be.at.most(
+            (isFirstGone ? 3 : 1) * once + 30 * link.requests
+          )
         }
       }),
       { seed, numRuns: runs(300) }

@@ -1,9 +1,13 @@
 // A topic with numbers and junk, for the tests of decoded pages and of `follow`.
 
 import { fromMilliseconds } from 'waku-light/internal'
-import { fromHex, json, toPubsubTopic } from 'waku-light/message'
+import { fromHex, json, toHex, toPubsubTopic } from 'waku-light/message'
 import type { FollowFilter, StoredMessage } from 'waku-light/store'
-import { decodeStoreQueryRequest, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import {
+  decodeStoreQueryRequest,
+  encodeStoreQueryRequest,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { messageAt } from '../../helpers/collect.ts'
 import type { FakeClock } from '../../helpers/fake-clock.ts'
@@ -43,8 +47,12 @@ export class Link {
   bytes = 0
   /** The bytes of those answers that are not lists of hashes. */
   contentBytes = 0
+  /** The part of those that a second node was asked for while the first one's answer was on its way. */
+  hedgedBytes = 0
   onRequest: (() => void) | undefined
   readonly #clock: FakeClock
+  /** By query. */
+  readonly #sending = new Map<string, { peer: FakePeer; untilMs: number }>()
 
   constructor(clock: FakeClock) {
     this.#clock = clock
@@ -57,13 +65,18 @@ export class Link {
         this.requests++
         this.onRequest?.()
         const answer = await peer.answer(request)
-        const isList =
-          request.protocol === STORE_QUERY_3_PROTOCOL &&
-          !decodeStoreQueryRequest(request.bytes, 100).includeData
+        const query =
+          request.protocol === STORE_QUERY_3_PROTOCOL && decodeStoreQueryRequest(request.bytes, 100)
+        const isList = query && !query.includeData
+        const key = query ? toHex(encodeStoreQueryRequest({ ...query, requestId: '' })) : ''
+        const other = this.#sending.get(key)
+        const isHedged = other && other.peer !== peer && other.untilMs > this.#clock.nowMs
         const ms = this.roundTripMs + Math.round((8 * answer.length) / this.kbit)
+        this.#sending.set(key, { peer, untilMs: this.#clock.nowMs + ms })
         if (ms > 0) await this.#clock.sleep(ms, request.signal)
         this.bytes += answer.length
         this.contentBytes += isList ? 0 : answer.length
+        this.hedgedBytes += isHedged && !isList ? answer.length : 0
         return answer
       }
     }
