@@ -220,6 +220,20 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       expect(feed.getState().isPartial).to.equal(true)
     })
 
+    it('a moment in which both nodes are silent causes no second download, and no doubt', async () => {
+      const { network, fill, say, open, pass, downloaded } = create(2)
+      fill(5)
+      const feed = await open({ hasFilter: true })
+      for (const node of [0, 1]) network.delaysMs.set(node, 4_500)
+      say('picture', { ageMs: 1, bytes: 50_000 })
+      say('text')
+      await pass(4_000)
+      network.delaysMs.clear()
+      await pass(30_000)
+      expect([feed.shown().length, Math.floor(downloaded() / 50_000)]).to.deep.equal([7, 1])
+      expect(feed.states.filter(({ isPartial }) => isPartial)).to.deep.equal([])
+    })
+
     it('a post that is not pushed is a minute late, or two if only one node has it', async () => {
       const { world, fill, say, open, pass, requests } = create(2)
       fill(5)
