@@ -204,22 +204,6 @@ describe('feeds and follow at nodes that differ, in a simulation', () => {
       }
     }
 
-    it('a hung node holds up neither a post nor a page after the round trip has grown', async () => {
-      const { world, fill, say, open } = create(2)
-      fill(30)
-      const feed = await open({ hasFilter: true })
-      for (const node of [0, 1]) world.link.distancesMs.set(node, 300)
-      FAULTS.hung(world, 0, FOREVER_MS)
-      for (const data of posts(30, 40)) {
-        say(data)
-        const ms = await setting.time(() => setting.until(() => feed.shown().includes(data)))
-        expect(ms, data).to.be.below(4_000)
-        await world.clock.pass(3_300)
-      }
-      expect(await setting.time(feed.loadOlder)).to.be.below(4_000)
-      expect(feed.getState().isPartial).to.equal(true)
-    })
-
     it('a moment in which both nodes are silent causes no second download, and no doubt', async () => {
       const { network, fill, say, open, pass, downloaded } = create(2)
       fill(5)

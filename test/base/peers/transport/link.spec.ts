@@ -153,6 +153,20 @@ describe('a request that was given up before the node was heard', () => {
 describe('a link', () => {
   useFakeClock({ mode: 'auto' })
 
+  it('is not carrying an answer if its pings come back, although they take longer than at first', async () => {
+    let tookMs = 50
+    const link = new Link({ ping: () => delay(tookMs).then(() => link.hear(12)) })
+    link.ping()
+    await delay(5_000)
+    tookMs = 700
+    const askedAtMs = monotonicNow()
+    const waiting = caught(wait(link, (_, signal) => delay(Infinity, signal), 3_000))
+    await delay(1_000)
+    while (link.mayBeCarrying(askedAtMs) && monotonicNow() < askedAtMs + 3_000) await delay(50)
+    expect(monotonicNow() - askedAtMs).to.be.below(2_000)
+    await waiting
+  })
+
   it('counts as slow for five minutes after it has held up a request', async () => {
     const link = new Link()
     await wait(link, sendAt(40_000))
