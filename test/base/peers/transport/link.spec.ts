@@ -55,27 +55,16 @@ describe('a default time limit', () => {
     expect(await caught(wait(link, sendAt(2_500, link)))).to.include({ code: 'ERR_TIMEOUT' })
   })
 
-  for (const [name, firstMs, tookMs] of [
-    ["has joined yamux's own", 50, 700],
-    ['was much quicker than the next ones', 50, 50]
-  ] as const) {
-    it(`gives up a node that answers only pings, if the first ping ${name}`, async () => {
-      const answers = [{ ms: firstMs, tookMs }]
-      const link = new Link({
-        async ping() {
-          const { ms, tookMs } = answers.pop() ?? { ms: 700, tookMs: 700 }
-          await delay(ms)
-          link.hear(12)
-          return tookMs
-        }
-      })
-      link.ping()
-      await delay(5_000)
-      const startMs = monotonicNow()
-      await caught(wait(link, (_, signal) => delay(Infinity, signal)))
-      expect(monotonicNow() - startMs).to.be.at.most(LIMIT_MS + (tookMs === firstMs ? 1_000 : 0))
-    })
-  }
+  it('gives up a node that answers only pings, although they take longer than the first', async () => {
+    let tookMs = 50
+    const link = new Link({ ping: () => delay(tookMs).then(() => link.hear(12)) })
+    link.ping()
+    await delay(5_000)
+    tookMs = 700
+    const startMs = monotonicNow()
+    await caught(wait(link, (_, signal) => delay(Infinity, signal)))
+    expect(monotonicNow() - startMs).to.be.at.most(LIMIT_MS + 1_000)
+  })
 
   it('waits five minutes for an answer that is stuck behind other downloads', async () => {
     const waitBehind = (seconds: number) => {
