@@ -86,6 +86,17 @@ describe('removing messages from a full disk', () => {
     }
   })
 
+  it('waits for a browser that is slow to count the freed room, but not for ever', () =>
+    onFullDisk(async ({ world, disk, chats: [chat], ids }) => {
+      let freedAtMs = world.time.nowMs + SECOND
+      disk.onRelease = () => (disk.hasReserve = world.time.nowMs < freedAtMs)
+      await world.finish(chat.remove(ids[0]!))
+      expect([textsOf(chat).length, disk.hasReserve]).to.deep.equal([11, true])
+      freedAtMs = Infinity
+      const error = await world.finish(chat.remove(ids[1]!).catch((one) => one))
+      expect(error).to.include({ code: 'ERR_STORAGE_FULL' })
+    }))
+
   it('does not take the room of the reserve for a sign that the disk has room again', () =>
     onFullDisk(async ({ world, chats: [chat], ids }) => {
       await world.finish(chat.remove(ids[0]!))

@@ -1,6 +1,6 @@
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
-import { withDeadline } from '../../../base/lib/async/deadline.ts'
+import { delay, withDeadline } from '../../../base/lib/async/deadline.ts'
 import { randomBytes } from '../../../base/lib/bytes.ts'
 import { hasErrorCode } from '../../../errors.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
@@ -15,6 +15,8 @@ const PIECE_BYTES = 16_384
 const HOLD_MS = 3_000
 /** A tab that keeps the lock for this long is probably frozen, and the others go on without it. */
 const MAX_WAIT_MS = 15_000
+/** The pauses before a deletion is tried again. On a busy machine, Chromium may not count the room of the reserve as free at once. */
+const FREEING_PAUSES_MS = [100, 400, 2_000]
 
 /**
  * Room that a storage holds back, because deleting a message has to write as well. Whatever gives up this room or could take it runs
@@ -58,10 +60,11 @@ export class Reserve {
   async spend<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return await this.inTurn(async () => {
       await this.#archive.scrub?.().catch(() => {}) // Frees the room of the log.
-      await this.#archive.putMany([], {
-        marks: { [RESERVE]: undefined, [RESERVE_BYTES]: undefined }
-      })
-      return await task().finally(() => this.#fill().catch(() => {}))
+      const pausesMs = (await this.#heldBytes()) > 0 ? FREEING_PAUSES_MS : []
+      // Each try deletes the reserve, because Chromium counts the used space again only after a write.
+      const marks = { [RESERVE]: undefined, [RESERVE_BYTES]: undefined }
+      const run = (): Promise<T> => this.#archive.putMany([], { marks }).then(task)
+      return await retryIfFull(run, pausesMs, signal).finally(() => this.#fill().catch(() => {}))
     }, signal)
   }
 
@@ -121,6 +124,22 @@ export class Reserve {
       }
     }
   }
+}
+
+async function retryIfFull<T>(
+  task: () => Promise<T>,
+  pausesMs: readonly number[],
+  signal: AbortSignal
+): Promise<T> {
+  for (const pauseMs of pausesMs) {
+    try {
+      return await task()
+    } catch (error) {
+      rethrowUnlessFull(error)
+      await delay(pauseMs, signal)
+    }
+  }
+  return await task()
 }
 
 /** Throws an error that the reserve cannot cure. */
