@@ -63,11 +63,13 @@ export function createPeer(node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex
     dialRefusal: undefined,
     isRedialing: false,
     isDownloading: false,
+    isCutOff: false,
     reachedAtMs: -Infinity,
     dropError: undefined,
     hasId: (peerId) => peerId === node.peerId,
     mayOffer: () => true,
     mayBeSending: () => false,
+    ping() {},
     probe: async () => {},
     recheck() {},
     demote() {}

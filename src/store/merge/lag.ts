@@ -21,6 +21,8 @@ const TRUSTED_MS = 60_000
 export class Lag {
   /** True if a read has given up on the node because of a download. That is no lag, since it ends with the download. */
   isStuck = false
+  /** When a read last asked the node. */
+  askedAtMs = Infinity
   readonly #peer: ServicePeer
   #ms = 0
   #measuredAtMs = -Infinity

@@ -30,7 +30,9 @@ export async function* lookUpListed(
     const done = answered.get(peerId) ?? new Set()
     answered.set(peerId, done)
     const onDone = (batch: readonly Uint8Array[]): void => batch.forEach((hash) => done.add(hash))
-    const wanted = [...rest.values()].filter((hash) => !done.has(hash))
+    const unasked = [...rest.values()].filter((hash) => !done.has(hash))
+    // A node that has finished is asked again only to show that it is in reach.
+    const wanted = unasked.length > 0 ? unasked : [...rest.values()].slice(0, 1)
     for await (const messages of lookUp({ ...init, peerId, signal, onDone }, wanted)) {
       yield { ...EMPTY_PAGE, messages, completeness: 'more' }
     }

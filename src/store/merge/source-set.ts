@@ -20,12 +20,17 @@ import { type ChoiceOptions, SourceChoice } from './source-choice.ts'
 /** A node may be asked for its next page when only this share of the last one is left. */
 const EARLY_RESERVE = 0.5
 
+/** One retry for the start of the device's outage, and one for its end. */
+const MAX_RETRIES = 2
+
 /** Decides how long a merge waits for a node once another one has answered. */
 export interface Patience {
   /** True if a node is not even asked. */
   skips?(peer: ServicePeer, sources: SourceSet): boolean
   /** Waits for at least one of the slow nodes, and sets the `error` of those that take too long. */
   wait(slow: readonly Source[], sources: SourceSet, signal: AbortSignal | undefined): Promise<void>
+  /** Returns the nodes to ask for the page again, because a failure may have been the device's own. */
+  toRetry?(sources: SourceSet): readonly Source[]
   /** Gets the nodes at the end, and between pages if one is away. */
   review?(sources: SourceSet): void
 }
@@ -82,9 +87,10 @@ export class SourceSet extends SourceChoice {
     const earlierPages = this.all.map(({ page }) => page)
     this.#readmit()
     this.#keepOneSender()
-    for (;;) {
+    for (let retries = 0; ;) {
       this.#dropFailed()
       signal?.throwIfAborted()
+      retries += Number(retries < MAX_RETRIES && this.#retry())
       this.#add()
       this.#redial(mayRedial)
       const { live } = this
@@ -126,6 +132,16 @@ export class SourceSet extends SourceChoice {
         this.all = this.all.filter((one) => one !== source)
       }
     }
+  }
+
+  /** True if any node gets another try. */
+  #retry(): boolean {
+    const sources = this.#options.patience.toRetry?.(this) ?? []
+    for (const { peer, role } of sources) {
+      lagOf(peer).ms = 0
+      this.#open(peer, role)
+    }
+    return sources.length > 0
   }
 
   /** Lets a node that had to send its messages go back to hashes, once another one has lacked nothing for some pages. */

@@ -12,6 +12,7 @@ import { toListingVersions } from '../session/look-up.ts'
 import { RecentHashes } from '../session/verification.ts'
 import { MessageQueue } from '../walk/merge.ts'
 import { type BeginWalk, RunningWalk, type WalkInit } from '../walk/strategy.ts'
+import { lagOf } from './lag.ts'
 
 /** How long a read leaves a node alone after dropping it, in milliseconds. */
 const MIN_REST_MS = 1_000
@@ -141,10 +142,14 @@ export class Source {
     return mayPass && judge(error) === 'later'
   }
 
+  /** True if it was dropped for want of an answer. */
+  get isUnreached(): boolean {
+    return hasErrorCode(this.failure?.error, 'ERR_CONNECTION', 'ERR_TIMEOUT')
+  }
+
   /** True if it has answered with an error, and can still be reached. */
   get hasDeclined(): boolean {
-    const { failure, peer } = this
-    const isUnreached = hasErrorCode(failure?.error, 'ERR_CONNECTION', 'ERR_TIMEOUT')
+    const { failure, peer, isUnreached } = this
     return failure !== undefined && !isUnreached && peer.dialRefusal === undefined
   }
 
@@ -162,7 +167,7 @@ export class Source {
   /** Requests the next page, unless it is on its way. */
   requestPage(): void {
     if (this.arrival === undefined) {
-      this.askedAtMs = monotonicNow()
+      this.askedAtMs = lagOf(this.peer).askedAtMs = monotonicNow()
       this.askedFrom = this.#position
       this.arrival = this.running.ask().then(
         (page) => this.#receive(page),

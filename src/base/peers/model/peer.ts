@@ -151,6 +151,14 @@ export class PeerService implements Work {
     return this.link?.isDownloading === true
   }
 
+  get isCutOff(): boolean {
+    return this.link?.isCutOff === true
+  }
+
+  ping(): void {
+    this.link?.keepPinging()
+  }
+
   recheck(once?: Probe): void {
     this.silence.recheck(once)
   }
