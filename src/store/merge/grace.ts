@@ -98,7 +98,7 @@ function toRetry({ all, ready, init }: SourceSet): Source[] {
   if (showsDoubt(init) || ready.length === 0) {
     return []
   }
-  const failed = all.filter(({ isUnreached }) => isUnreached)
+  const failed = all.filter(({ isUnreached, peer }) => isUnreached && peer.isCutOff)
   const fresh = failed.filter(({ askedAtMs, isReviewed }) => askedAtMs > 0 && !isReviewed)
   if (fresh.length > 0 && ready.every(({ peer }) => peer.isCutOff)) {
     return [...ready, ...fresh]

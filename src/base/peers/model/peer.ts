@@ -152,7 +152,7 @@ export class PeerService implements Work {
   }
 
   get isCutOff(): boolean {
-    return this.link?.isCutOff === true
+    return this.link?.isCutOff ?? true
   }
 
   ping(): void {
