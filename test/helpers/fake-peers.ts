@@ -70,6 +70,7 @@ export function createPeer(node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex
     mayOffer: () => true,
     mayBeSending: () => false,
     ping() {},
+    disconnect() {},
     probe: async () => {},
     recheck() {},
     demote() {}

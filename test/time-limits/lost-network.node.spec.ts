@@ -32,13 +32,13 @@ describe('a device that loses its network, in a simulation', () => {
   afterEach(() => setting.close())
 
   /** Only the farther node has all posts. */
-  async function start() {
+  async function start(posts = POSTS) {
     setting = new Setting(2)
     const { world } = setting
     const [near, far] = [0, 1].map(() => ({ archive: new Archive(), isCutOff: false }))
     world.network.apart.set(0, near!).set(1, far!)
     world.link.distancesMs.set(1, 150)
-    for (let index = 0; index < POSTS; index++) {
+    for (let index = 0; index < posts; index++) {
       near!.isCutOff = index % 2 === 1
       world.network.publish(ROOM, setting.payload(), 600_000 - 1_000 * index)
     }
@@ -79,6 +79,23 @@ describe('a device that loses its network, in a simulation', () => {
     const message = { contentTopic: '/nodes/1/other/text', payload: setting.payload() }
     await run(new LightPushClient(node).push(message))
     expect(await run(store.count(CRITERIA))).to.equal(POSTS)
+    expect(await run(store.count(CRITERIA))).to.equal(POSTS)
+  })
+
+  it('replaces a dead connection that seems to be carrying a large page', async () => {
+    const { world, store, run } = await start(250)
+    setTimeout(() => LOSSES['a sleep'](world), 1_400)
+    expect(await run(collect(store.query(CRITERIA)))).to.have.length(250)
+    expect(await run(store.count(CRITERIA))).to.equal(250)
+  })
+
+  it('does not count the second node as down after one slow answer to a probe', async () => {
+    const { world, store, run } = await start()
+    world.network.delaysMs.set(1, 4_000)
+    expect((await run(store.page(CRITERIA))).missingPeerIds).to.deep.equal([setting.peerId(1)])
+    await world.clock.pass(1_000)
+    world.network.delaysMs.delete(1)
+    await world.clock.pass(5_000)
     expect(await run(store.count(CRITERIA))).to.equal(POSTS)
   })
 

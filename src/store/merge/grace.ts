@@ -14,7 +14,7 @@ import type { Patience, SourceSet } from './source-set.ts'
 const RESERVED_ANSWERS = 4
 
 /** The patience of default reads. Calls that can show doubt go on without a late node, and the others only without one that is down. */
-export const GRACE: Patience = { skips, wait, toRetry, review }
+export const GRACE: Patience = { skips, wait, excuse, review }
 
 /** True if a call throws without the first listed node. */
 export function needsFirst(init: RequestContext): boolean {
@@ -65,7 +65,7 @@ async function wait(
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending(source.askedAtMs)
       if (isSuspect && !showsDoubt(init)) {
-        ready.forEach(({ peer }) => peer.ping()) // For `toRetry`.
+        ready.forEach(({ peer }) => peer.ping()) // For `excuse`.
       }
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
@@ -90,24 +90,23 @@ async function wait(
   }
 }
 
-/**
- * A failure says little about a node if no other one was in reach all that time: the device may have slept or lost its network. If the
- * others still seem out of reach, they are asked again too, or the node would soon be late once more.
- */
-function toRetry({ all, ready, init }: SourceSet): Source[] {
+/** A failure says little about a node unless another one was in reach all that time: the device may have slept or lost its network. */
+function excuse({ all, ready, init }: SourceSet): Source[] {
   if (showsDoubt(init) || ready.length === 0) {
     return []
   }
   const failed = all.filter(({ isUnreached, peer }) => isUnreached && peer.isCutOff)
   const fresh = failed.filter(({ askedAtMs, isReviewed }) => askedAtMs > 0 && !isReviewed)
   if (fresh.length > 0 && ready.every(({ peer }) => peer.isCutOff)) {
-    return [...ready, ...fresh]
+    return [...ready, ...fresh] // With an answer at hand, the read would soon give up again.
   }
-  const connectedAtMs = Math.min(...ready.map(({ peer }) => peer.reachedAtMs))
+  const backAtMs = Math.min(...ready.map(({ peer }) => peer.reachedAtMs))
   // A node that was skipped has failed in an earlier read.
-  return failed.filter(
-    ({ peer, askedAtMs }) => (askedAtMs || lagOf(peer).askedAtMs) < connectedAtMs
+  const stale = failed.filter(
+    ({ peer, askedAtMs }) => (askedAtMs || lagOf(peer).askedAtMs) < backAtMs
   )
+  stale.forEach(({ peer }) => peer.disconnect())
+  return stale
 }
 
 /** Probes the nodes that failed or were left behind, also by a call that was aborted or that found its messages elsewhere. */

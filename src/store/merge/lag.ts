@@ -78,7 +78,9 @@ export class Lag {
     try {
       await this.#peer.probe()
       const sinceDialMs = monotonicNow() - this.#peer.reachedAtMs
-      this.ms = Math.min(now() - this.#dueAtMs, sinceDialMs)
+      // One slow answer makes a node late, but not down: the device's own link may have stalled.
+      const maxMs = this.#ms >= DOWN_MS ? Infinity : GRACE_MS
+      this.ms = Math.min(now() - this.#dueAtMs, sinceDialMs, maxMs)
     } catch (error) {
       this.fail(error as Error)
       if (judge(error) === 'later') {

@@ -29,8 +29,8 @@ export interface Patience {
   skips?(peer: ServicePeer, sources: SourceSet): boolean
   /** Waits for at least one of the slow nodes, and sets the `error` of those that take too long. */
   wait(slow: readonly Source[], sources: SourceSet, signal: AbortSignal | undefined): Promise<void>
-  /** Returns the nodes to ask for the page again, because a failure may have been the device's own. */
-  toRetry?(sources: SourceSet): readonly Source[]
+  /** Deals with failures that may have been the device's own, and returns the nodes to ask again. */
+  excuse?(sources: SourceSet): readonly Source[]
   /** Gets the nodes at the end, and between pages if one is away. */
   review?(sources: SourceSet): void
 }
@@ -136,7 +136,7 @@ export class SourceSet extends SourceChoice {
 
   /** True if any node gets another try. */
   #retry(): boolean {
-    const sources = this.#options.patience.toRetry?.(this) ?? []
+    const sources = this.#options.patience.excuse?.(this) ?? []
     for (const { peer, role } of sources) {
       lagOf(peer).ms = 0
       this.#open(peer, role)

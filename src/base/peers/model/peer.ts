@@ -159,6 +159,10 @@ export class PeerService implements Work {
     this.link?.keepPinging()
   }
 
+  disconnect(): void {
+    this.link?.giveUp()
+  }
+
   recheck(once?: Probe): void {
     this.silence.recheck(once)
   }
