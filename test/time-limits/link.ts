@@ -75,7 +75,9 @@ class Direction {
   }
 
   #arrive(socket: Socket, { deliver, lose }: Parcel, sendingMs: number): void {
-    setTimeout(() => (socket.isAlive ? deliver() : lose?.()), sendingMs + socket.latencyMs)
+    const stalledMs = Math.max(0, socket.stalledUntilMs - performance.now())
+    const inMs = stalledMs + (stalledMs > 0 ? 0 : sendingMs) + socket.latencyMs
+    setTimeout(() => (socket.isAlive ? deliver() : lose?.()), inMs)
   }
 }
 
@@ -90,6 +92,8 @@ export class Socket extends EventTarget {
   /** The system's buffers hide the progress of an upload. */
   readonly bufferedAmount = 0
   readyState = Socket.CONNECTING
+  /** Until then, its bytes are held up, as while TCP waits to send them again. */
+  stalledUntilMs = 0
   readonly #link: Link
   #nodeEnd: NodeEnd | undefined
 

@@ -16,6 +16,11 @@ const breakBoth = (fault, forMs) => (world) =>
 
 const LOSSES = {
   'a sleep': (world) => world.apply({ kind: 'sleep', forMs: 600_000 }),
+  'a stall': ({ link }) => {
+    for (const socket of link.sockets) {
+      socket.stalledUntilMs = performance.now() + 2_400 + 800 * socket.record.node
+    }
+  },
   'a long tunnel': breakBoth('silent', 16_000),
   'a network switch': breakBoth('down', 7_000)
 }

@@ -97,3 +97,8 @@ function someNode(error: unknown, test: (cause: unknown) => boolean): boolean {
     ? cause.failures.some((failure) => someNode(failure.error, test))
     : test(cause)
 }
+
+/** True if the keep-alive has ended the connection. That says nothing about a new one. */
+export function isDeadConnection(error: unknown): boolean {
+  return hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'ping'
+}

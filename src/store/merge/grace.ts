@@ -1,6 +1,6 @@
 import { every, monotonicNow } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import { judge } from '../../base/lib/verdict.ts'
+import { isDeadConnection, judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
@@ -57,15 +57,19 @@ async function wait(
       const limitMs = chooseLimit(source, sources, silentMs, signal)
       return { source, limitMs, lagMs: 0, wasOver: false }
     })
+  let stalledMs = 0
   const stopChecking = every(CHECK_MS, () => {
+    // If the device's link stalls and then recovers, that time is not the slow node's.
+    const isStalled = !showsDoubt(init) && ready.every(({ peer }) => peer.isCutOff)
+    stalledMs += isStalled ? CHECK_MS : 0
     for (const watch of watches.filter(({ source }) => source.isPending)) {
       const { source, limitMs, wasOver } = watch
-      const silentMs = measureSilence(source, usualMs, init)
+      const silentMs = measureSilence(source, usualMs, init) - (isStalled ? 0 : stalledMs)
       // The time on a slow link is not the node's.
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending(source.askedAtMs)
       if (isSuspect && !showsDoubt(init)) {
-        ready.forEach(({ peer }) => peer.ping()) // For `excuse`.
+        ready.forEach(({ peer }) => peer.ping())
       }
       watch.lagMs = isSending ? Math.min(watch.lagMs, silentMs) : silentMs
       const isStuck = isBehindDownload(source, sources, usualMs, limitMs)
@@ -103,7 +107,9 @@ function excuse({ all, ready, init }: SourceSet): Source[] {
   const backAtMs = Math.min(...ready.map(({ peer }) => peer.reachedAtMs))
   // A node that was skipped has failed in an earlier read.
   const stale = failed.filter(
-    ({ peer, askedAtMs }) => (askedAtMs || lagOf(peer).askedAtMs) < backAtMs
+    ({ peer, askedAtMs, failure }) =>
+      (askedAtMs || lagOf(peer).askedAtMs) < backAtMs ||
+      (askedAtMs > 0 && isDeadConnection(failure?.error))
   )
   stale.forEach(({ peer }) => peer.disconnect())
   return stale

@@ -1,8 +1,9 @@
 import { toHex } from '../../base/lib/bytes.ts'
+import { isDeadConnection } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { FirstNodeError } from '../../base/peers/first-node-error.ts'
 import { MERGED_NODES } from '../../base/peers/listed.ts'
-import { hasErrorCode, type PeerFailure } from '../../errors.ts'
+import { hasErrorCode } from '../../errors.ts'
 import type { MessagePage } from '../model/page.ts'
 import { type LookUpInit, lookUp, toLookUpError } from '../session/look-up.ts'
 import { toNamedShards } from '../session/open-shards.ts'
@@ -78,9 +79,7 @@ async function fill(sources: SourceSet, signal: AbortSignal | undefined): Promis
     await sources.fill(signal)
   } catch (error) {
     const failures = hasErrorCode(error, 'ERR_NO_USABLE_PEER') ? error.failures : []
-    const isDead = ({ error }: PeerFailure): boolean =>
-      hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'ping'
-    if (!failures.some(isDead)) {
+    if (!failures.some((failure) => isDeadConnection(failure.error))) {
       throw error
     }
     await sources.fill(signal)
