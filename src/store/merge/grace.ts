@@ -1,11 +1,12 @@
 import { every, monotonicNow } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import { isDeadConnection, judge } from '../../base/lib/verdict.ts'
+import { judge } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { BRIEF_MS } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import type { FailuresInit } from '../session/failover.ts'
 import { candidatesOf, type RequestContext } from '../session/session.ts'
+import { excuse, isStalled } from './device-outage.ts'
 import { CHECK_MS, DOWN_MS, GRACE_MS, isBehind, isOccupied, lagOf, showsDoubt } from './lag.ts'
 import type { Source } from './source.ts'
 import type { Patience, SourceSet } from './source-set.ts'
@@ -60,11 +61,11 @@ async function wait(
   let stalledMs = 0
   const stopChecking = every(CHECK_MS, () => {
     // If the device's link stalls and then recovers, that time is not the slow node's.
-    const isStalled = !showsDoubt(init) && ready.every(({ peer }) => peer.isCutOff)
-    stalledMs += isStalled ? CHECK_MS : 0
+    stalledMs += isStalled(sources) ? CHECK_MS : 0
+    const excusedMs = isStalled(sources) ? 0 : stalledMs
     for (const watch of watches.filter(({ source }) => source.isPending)) {
       const { source, limitMs, wasOver } = watch
-      const silentMs = measureSilence(source, usualMs, init) - (isStalled ? 0 : stalledMs)
+      const silentMs = measureSilence(source, usualMs, init) - excusedMs
       // The time on a slow link is not the node's.
       const isSuspect = silentMs >= Math.min(limitMs, BRIEF_MS)
       const isSending = isSuspect && source.peer.mayBeSending(source.askedAtMs)
@@ -92,27 +93,6 @@ async function wait(
     const lag = lagOf(source.peer)
     lag.ms = source.isPending ? Math.max(lag.ms, lagMs) : lagMs
   }
-}
-
-/** A failure says little about a node unless another one was in reach all that time: the device may have slept or lost its network. */
-function excuse({ all, ready, init }: SourceSet): Source[] {
-  if (showsDoubt(init) || ready.length === 0) {
-    return []
-  }
-  const failed = all.filter(({ isUnreached, peer }) => isUnreached && peer.isCutOff)
-  const fresh = failed.filter(({ askedAtMs, isReviewed }) => askedAtMs > 0 && !isReviewed)
-  if (fresh.length > 0 && ready.every(({ peer }) => peer.isCutOff)) {
-    return [...ready, ...fresh] // With an answer at hand, the read would soon give up again.
-  }
-  const backAtMs = Math.min(...ready.map(({ peer }) => peer.reachedAtMs))
-  // A node that was skipped has failed in an earlier read.
-  const stale = failed.filter(
-    ({ peer, askedAtMs, failure }) =>
-      (askedAtMs || lagOf(peer).askedAtMs) < backAtMs ||
-      (askedAtMs > 0 && isDeadConnection(failure?.error))
-  )
-  stale.forEach(({ peer }) => peer.disconnect())
-  return stale
 }
 
 /** Probes the nodes that failed or were left behind, also by a call that was aborted or that found its messages elsewhere. */
