@@ -70,7 +70,7 @@ export function createPeer(node: Pick<FakePeer, 'peerId' | 'shards' | 'listIndex
     mayOffer: () => true,
     mayBeSending: () => false,
     ping() {},
-    disconnect() {},
+    disconnectIfSilent: () => false,
     probe: async () => {},
     recheck() {},
     demote() {}

@@ -23,14 +23,13 @@ export function excuse(sources: SourceSet): Source[] {
     return [...ready, ...fresh] // With an answer at hand, the read would soon give up again.
   }
   const backAtMs = Math.min(...ready.map(({ peer }) => peer.reachedAtMs))
-  const outdated = failed.filter((source) => isOutdated(source, backAtMs))
-  outdated.forEach(({ peer }) => peer.disconnect())
-  return outdated
-}
-
-/** True if a new connection may work where this source has failed. One that was skipped has failed in an earlier read. */
-function isOutdated({ peer, askedAtMs, failure }: Source, backAtMs: number): boolean {
-  return askedAtMs > 0
-    ? askedAtMs < backAtMs || isDeadConnection(failure?.error)
-    : lagOf(peer).askedAtMs < backAtMs
+  return failed.filter((source) => {
+    const { peer, askedAtMs, failure } = source
+    if (askedAtMs === 0) {
+      return lagOf(peer).askedAtMs < backAtMs // It was skipped, because it had failed in an earlier read.
+    }
+    // The read has just waited for this connection, so no transfer explains its silence.
+    const wasStale = fresh.includes(source) && peer.disconnectIfSilent(backAtMs)
+    return wasStale || askedAtMs < backAtMs || isDeadConnection(failure?.error)
+  })
 }

@@ -159,8 +159,8 @@ export class PeerService implements Work {
     this.link?.keepPinging()
   }
 
-  disconnect(): void {
-    this.link?.giveUp()
+  disconnectIfSilent(sinceMs: number): boolean {
+    return this.link?.endIfSilent(sinceMs) === true
   }
 
   recheck(once?: Probe): void {
