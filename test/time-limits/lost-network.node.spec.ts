@@ -94,6 +94,24 @@ describe('a device that loses its network, in a simulation', () => {
     expect(await run(store.count(CRITERIA))).to.equal(250)
   })
 
+  it('keeps a connection that is carrying a large page, although its node counts as down', async () => {
+    const { world, store, run } = await start()
+    const large = { contentTopics: ['/nodes/1/large/text'] }
+    world.network.publish(large.contentTopics[0]!, new Uint8Array(140_000), 60_000)
+    world.network.delaysMs.set(1, 4_000)
+    await run(store.count(CRITERIA))
+    await world.clock.pass(6_000)
+    world.network.delaysMs.delete(1)
+    FAULTS.down(world, 0, 0)
+    await world.clock.pass(1_000)
+    await run(store.page(CRITERIA, { peerId: setting.peerId(0) }))
+    world.link.kbit = 200
+    const loading = store.page(large, { peerId: setting.peerId(1) })
+    await world.clock.pass(2_000)
+    await run(Promise.all([store.count(CRITERIA), loading]))
+    expect(world.link.sockets.filter(({ record }) => record.node === 1)).to.have.length(1)
+  })
+
   it('does not count the second node as down after one slow answer to a probe', async () => {
     const { world, store, run } = await start()
     world.network.delaysMs.set(1, 4_000)
