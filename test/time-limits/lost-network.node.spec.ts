@@ -4,6 +4,7 @@ import { StoreClient } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect } from '../helpers/collect.ts'
 import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
+import type { World } from './world.ts'
 
 const CRITERIA = { contentTopics: [ROOM] }
 const POSTS = 6
@@ -11,7 +12,7 @@ const POSTS = 6
 /** The first node answers after 100 ms, and the second after 400 ms. */
 const MOMENTS = { 'before the call': 0, 'between the answers': 150, 'later on': 600 }
 
-const breakBoth = (fault, forMs) => (world) =>
+const breakBoth = (fault: keyof typeof FAULTS, forMs: number) => (world: World) =>
   [0, 1].forEach((node) => FAULTS[fault](world, node, forMs))
 
 const LOSSES = {
@@ -23,14 +24,14 @@ const LOSSES = {
   },
   'a long tunnel': breakBoth('silent', 16_000),
   'a network switch': breakBoth('down', 7_000)
-}
+} satisfies Record<string, (world: World) => void>
 
 const READS = {
   count: (store) => store.count(CRITERIA),
   query: async (store) => (await collect(store.query(CRITERIA, { pageLimit: 2 }))).length,
   queryHashes: async (store) => (await collect(store.queryHashes(CRITERIA))).length,
   has: async (store, hashes) => (await store.has(hashes)).filter(Boolean).length
-}
+} satisfies Record<string, (store: StoreClient, hashes: Uint8Array[]) => Promise<number>>
 
 describe('a device that loses its network, in a simulation', () => {
   let setting: Setting
@@ -66,7 +67,7 @@ describe('a device that loses its network, in a simulation', () => {
       }
     }
 
-    for (const fault of ['silent', 'down']) {
+    for (const fault of ['silent', 'down'] as const) {
       it(`throws from ${name} if both nodes stay ${fault} after the first has answered`, async () => {
         const { world, store, hashes, run } = await start()
         setTimeout(() => breakBoth(fault, 3_600_000)(world), 150)
