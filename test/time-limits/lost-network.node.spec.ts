@@ -31,7 +31,7 @@ const READS = {
   query: async (store) => (await collect(store.query(CRITERIA, { pageLimit: 2 }))).length,
   queryHashes: async (store) => (await collect(store.queryHashes(CRITERIA))).length,
   has: async (store, hashes) => (await store.has(hashes)).filter(Boolean).length
-} satisfies Record<string, (store: StoreClient, hashes: Uint8Array[]) => Promise<number>>
+} satisfies Record<string, (store: StoreClient, hashes: string[]) => Promise<number>>
 
 describe('a device that loses its network, in a simulation', () => {
   let setting: Setting
