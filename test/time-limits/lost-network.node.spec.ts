@@ -88,6 +88,13 @@ describe('a device that loses its network, in a simulation', () => {
     expect(await run(store.count(CRITERIA))).to.equal(POSTS)
   })
 
+  it('waits for the second node after a stall that ends just before that would be down', async () => {
+    const { world, store, run } = await start()
+    world.link.openingMs = 5_000 // A new socket would replace the stalled ones.
+    setTimeout(() => LOSSES['a stall'](world), 150)
+    expect(await run(store.count(CRITERIA))).to.equal(POSTS)
+  })
+
   it('replaces a dead connection that seems to be carrying a large page', async () => {
     const { world, store, run } = await start(250)
     setTimeout(() => LOSSES['a sleep'](world), 1_400)
