@@ -61,8 +61,9 @@ async function wait(
   let stalledMs = 0
   const stopChecking = every(CHECK_MS, () => {
     // If the device's link stalls and then recovers, that time is not the slow node's.
-    stalledMs += isStalled(sources) ? CHECK_MS : 0
-    const excusedMs = isStalled(sources) ? 0 : stalledMs
+    const isStalledNow = isStalled(sources)
+    stalledMs += isStalledNow ? CHECK_MS : 0
+    const excusedMs = isStalledNow ? 0 : stalledMs
     for (const watch of watches.filter(({ source }) => source.isPending)) {
       const { source, limitMs, wasOver } = watch
       const silentMs = measureSilence(source, usualMs, init) - excusedMs

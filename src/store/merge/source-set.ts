@@ -90,7 +90,9 @@ export class SourceSet extends SourceChoice {
     for (let retries = 0; ;) {
       this.#dropFailed()
       signal?.throwIfAborted()
-      retries += Number(retries < MAX_RETRIES && this.#retry())
+      if (retries < MAX_RETRIES && this.#retry()) {
+        retries++
+      }
       this.#add()
       this.#redial(mayRedial)
       const { live } = this
