@@ -67,7 +67,8 @@ async function settle(
     const isSettled = monotonicNow() - endedAtMs > SETTLED_MS
     const stored = message.ephemeral ? 'never' : await delivery.isStored(unknown).catch(toAnswer)
     if (stored === true) {
-      return isUnrelayed ? unknown : { ...unknown, status: 'published', error: undefined }
+      const published = { ...unknown, status: 'published', error: undefined } as PushResult
+      return isUnrelayed ? unknown : published
     }
     if (stored === false && isSettled) {
       return undefined

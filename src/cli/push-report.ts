@@ -6,9 +6,7 @@ import { describeError, describeRefusal } from './failures.ts'
 import { shorten } from './terminal.ts'
 
 /** The outcome of a push, and why the message is not published. */
-export interface PushReport extends PushResult {
-  readonly problem?: string | undefined
-}
+export type PushReport = PushResult & { readonly problem?: string | undefined }
 
 /** How our service node identifies itself. */
 const OUR_AGENT = 'waku-light-service-node'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { ConnectionError, UnsupportedError } from 'waku-light/errors'
-import type { PushAttempt, PushReason, PushResult } from 'waku-light/light-push'
+import type { PushAttempt, PushDetails, PushReason, PushResult } from 'waku-light/light-push'
 import { deliver } from '../../src/cli/deliver.ts'
 import { toOutcome } from '../../src/light-push/protocols.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
@@ -25,7 +25,12 @@ describe('a line of pub --lines', () => {
           stamps.add(toSecond(Number((timestamp as bigint) / 1_000_000n)))
         }
         const attempts = [{ ...outcome, retryHelps: true } as PushAttempt]
-        return { status: outcome.status, timestamp: timestamp as bigint, attempts }
+        const result: PushDetails = {
+          status: outcome.status,
+          timestamp: timestamp as bigint,
+          attempts
+        }
+        return result as PushResult
       },
       isStored: async () => isStored(toSecond()),
       wait: () => clock.sleep(1_000).then(() => toSecond() < 1_000)

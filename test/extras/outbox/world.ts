@@ -17,12 +17,11 @@ import {
 } from 'waku-light/outbox'
 import type { Locks } from '../../../src/extras/lib/locks.ts'
 import type { OutboxPlatform, TabChannel } from '../../../src/extras/outbox/options.ts'
-import type { Pusher } from '../../../src/light-push/pusher.ts'
 import { FakeClock } from '../../helpers/fake-clock.ts'
 import { NETWORK } from '../../helpers/fake-peers.ts'
-import { scriptLightPush, scriptStore } from '../../helpers/scripted-clients.ts'
+import { type PushScript, scriptLightPush, scriptStore } from '../../helpers/scripted-clients.ts'
 
-export type LightPush = Pick<Pusher, 'push'>
+export type LightPush = PushScript
 
 /** The components of an outbox, with scripts in place of the clients. */
 export interface Components extends Omit<OutboxComponents, 'lightPush' | 'store'> {
