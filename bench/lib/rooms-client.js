@@ -31,7 +31,7 @@ async function readPage(before) {
 
 function Room() {
   const feed = useFeed(node, criteria, { codec })
-  post = usePost(feed, { storage: 'bench' }).post
+  post = usePost(feed, { storage: 'bench', account: null }).post
   setState(feed)
   return feed.messages.map(({ id, data }) => createElement('p', { key: id }, data))
 }

@@ -3,7 +3,12 @@ import type { DecodedMessage, FeedState } from 'waku-light'
 import type { PendingPost } from 'waku-light/post'
 import { find, linkTo } from './dom.ts'
 
-const LABELS = { waiting: 'Waiting for a connection…', sending: 'Sending…', failed: 'Not sent' }
+const LABELS = {
+  waiting: 'Waiting for a connection…',
+  sending: 'Sending…',
+  stored: 'Sent',
+  failed: 'Not sent'
+}
 
 const list = find('ol')
 /** Whether the list sticks to its end. Scrolling up stops that, but a list that shrinks does not. */

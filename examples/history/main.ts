@@ -50,7 +50,7 @@ async function open(): Promise<void> {
 function showFeed(node: LightNode, around?: Date | string): Poster<string> {
   const options = { codec: text(), around, pageSize: 10, filter: new FilterClient(node) }
   const feed = createFeed(new StoreClient(node), { contentTopics: [contentTopic] }, options)
-  const poster = createPoster(feed, { storage })
+  const poster = createPoster(feed, { storage, account: null })
   let target: string | undefined
   const subscriptions = [feed.subscribe(render), poster.subscribe(render)]
 

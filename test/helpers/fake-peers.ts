@@ -91,6 +91,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
   /** The listeners of `onChange`. */
   readonly changes = new Listeners<void>()
   readonly connectionChanges = new Listeners<ConnectionChange>()
+  readonly clusterId = undefined
   readonly ownPushes = new Listeners<OwnPush>()
   readonly pushHost = {
     connections: [],

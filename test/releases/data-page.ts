@@ -84,7 +84,7 @@ export async function finishChat(): Promise<object> {
 export async function finishPosts(contentTopic: string): Promise<object> {
   const criteria = { contentTopics: [contentTopic] }
   const feed = createFeed(new StoreClient(node), criteria, { codec: text() })
-  const { subscribe, getState } = createPoster(feed, { storage: 'guestbook' })
+  const { subscribe, getState } = createPoster(feed, { storage: 'guestbook', account: null })
   subscribe(() => {})
   const failed = () => getState().pending.filter(({ status }) => status === 'failed')
   await waitFor(

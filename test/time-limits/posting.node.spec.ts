@@ -28,7 +28,7 @@ describe('a poster, in a simulation', () => {
     const codec = text() as Codec<unknown>
     const store = node && new StoreClient(node)
     const feed = createFeed(store, { contentTopics: topics }, { codec, ...options })
-    const poster = createPoster(feed, { storage })
+    const poster = createPoster(feed, { storage, account: null })
     const [known, glitches] = [new Map<string, unknown>(), new Set<unknown>()]
     const pending = () => poster.getState().pending
     const check = (): void => {

@@ -182,11 +182,6 @@ export async function visitDatabase<T>(
   }
 }
 
-/** Names the database of a storage's pending posts. A suffix could be the name of an app's other storage. */
-export function toPostsDatabase(storage: string): string {
-  return `waku-light/posts/${storage}`
-}
-
 /**
  * Deletes a database. Every {@link Database} that has it open, in any tab, reports it as `deleted`.
  *

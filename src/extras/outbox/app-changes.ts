@@ -33,9 +33,9 @@ export function toCancelled(entry: OutboxEntry, dropContent: boolean, nowMs: num
 }
 
 /** What any tab may add to an entry. */
-export type Amendment = Pick<OutboxEntry, 'relation' | 'heldBy'>
+export type Amendment = Pick<OutboxEntry, 'relation' | 'heldBy' | 'clusterId' | 'addresses'>
 
-/** Changes an entry in the storage, whatever its state. Returns the new entry, or undefined if there is none. */
+/** Changes an entry in the storage, whatever its state, unless it has a cluster. Returns the new entry, or undefined if there is none. */
 export async function amendEntry(
   storage: OutboxStorage,
   id: string,
@@ -43,6 +43,9 @@ export async function amendEntry(
 ): Promise<OutboxEntry | undefined> {
   for (;;) {
     const entry = await storage.entry(id)
+    if (entry?.clusterId !== undefined) {
+      return entry // Another tab has found the cluster first, and may be sending already.
+    }
     const amended = entry && { ...entry, ...amendment, revision: entry.revision + 1 }
     if (amended === undefined || (await storage.put(amended, false)) !== false) {
       return amended

@@ -82,7 +82,7 @@ export function toEntry(
   given: OutboxMessage,
   options: EnqueueOptions,
   settings: OutboxSettings,
-  components: OutboxParts
+  components: Pick<OutboxParts, 'storage' | 'store'>
 ): Addition {
   assertKnownKeys(options, OPTIONS)
   const { id = createRequestId(), pubsubTopic } = options
@@ -97,7 +97,7 @@ export function toEntry(
   } else {
     assertText('pubsubTopic', pubsubTopic)
   }
-  assertConfirmation({ confirm, restamp }, components)
+  assertConfirmation(options, components)
   assertBoolean('ordered', options.ordered ?? true)
   assertBoolean('restamp', restamp)
   assertNoSlip(given, pubsubTopic)

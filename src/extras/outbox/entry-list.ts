@@ -28,6 +28,10 @@ export class EntryList {
     return [...this.#entries.values()].sort((a, b) => a.seq - b.seq)
   }
 
+  some(test: (entry: OutboxEntry) => boolean): boolean {
+    return [...this.#entries.values()].some(test)
+  }
+
   /** In the order in which they became known, because `seq` starts again when the browser clears the storage. */
   finished(): OutboxEntry[] {
     return [...this.#entries.values()].filter(isFinished)

@@ -138,21 +138,24 @@ export async function readEntries(name: string): Promise<OutboxEntry[]> {
   return (await visitDatabase(name, { version: VERSION, upgrade }, read)) ?? []
 }
 
-/** Deletes the entries of a content topic, with their content and their keys. Writes nothing, so it works when the quota is full. */
-export async function forgetEntries(name: string, contentTopic: string): Promise<void> {
+/** Deletes some entries, with their content and their keys. Writes nothing, so it works when the quota is full. */
+export async function forgetEntries(
+  name: string,
+  isMatch: (entry: OutboxEntry) => boolean
+): Promise<void> {
   const forget = async (
     entries: IDBObjectStore,
     messages: IDBObjectStore,
     keys: IDBObjectStore
   ): Promise<void> => {
     for (const entry of await resultOf<OutboxEntry[]>(entries.getAll())) {
-      if (entry.contentTopic === contentTopic) {
+      if (isMatch(entry)) {
         entries.delete(entry.seq)
         messages.delete(entry.id)
       }
     }
     for (const key of await resultOf<SavedKey[]>(keys.getAll())) {
-      if (key.entry.contentTopic === contentTopic) {
+      if (isMatch(key.entry)) {
         keys.delete(key.name)
       }
     }

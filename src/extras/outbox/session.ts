@@ -33,6 +33,8 @@ export type EntryChange = Partial<
 
 /** The time during which this tab is the one that sends. Only a session changes unfinished entries, but any tab can cancel one. */
 export interface OutboxSession {
+  /** It sends only the entries with this `clusterId`. */
+  readonly clusterId?: number | undefined
   readonly components: OutboxParts
   readonly settings: OutboxSettings
   readonly entries: EntryList

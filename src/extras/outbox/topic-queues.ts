@@ -23,14 +23,14 @@ export class TopicQueues {
     }
   }
 
-  /** Sends an entry when it is its turn, unless it is finished. */
+  /** Sends an entry when it is its turn, unless it is finished or is for another cluster. */
   add(id: string): void {
     const entry = this.#session.entries.get(id)
     if (entry === undefined || isFinished(entry)) {
       this.#passing.delete(id)
       return
     }
-    if (this.#deliveries.has(id)) {
+    if (this.#deliveries.has(id) || entry.clusterId !== this.#session.clusterId) {
       return
     }
     const waiting = this.#waiting.get(entry.contentTopic)

@@ -14,7 +14,7 @@ export function watchClock(
     const oldestMs = clock() - maxAgeMs
     if (
       signal.aborted ||
-      !entries.list().some((entry) => !isFinished(entry) || needsNewTimestamp(entry, oldestMs))
+      !entries.some((entry) => !isFinished(entry) || needsNewTimestamp(entry, oldestMs))
     ) {
       stop?.()
       stop = undefined

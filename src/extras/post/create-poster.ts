@@ -1,6 +1,7 @@
 import { report } from '../../base/lib/listeners.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { Feed } from '../../store/feed/types.ts'
+import { toOwner } from './owner.ts'
 import { findOrigin, PendingList } from './pending-list.ts'
 import type { Poster, PosterOptions, PosterState } from './types.ts'
 
@@ -10,14 +11,15 @@ import type { Poster, PosterOptions, PosterState } from './types.ts'
  * then, the post is in `pending`.
  *
  * Posts are sent until the light node is closed, even without a subscriber, so there is nothing to
- * close.
+ * close. That includes the posts that this account has saved on an earlier visit.
  *
- * @throws an {@link InvalidArgumentError} if an argument is invalid
+ * @throws an {@link InvalidArgumentError} if an argument is invalid, such as an `account` that is
+ * undefined
  *
  * @example
  * ```ts
  * const feed = createFeed(store, { contentTopics }, { codec: text() })
- * const poster = createPoster(feed, { storage: 'guestbook' })
+ * const poster = createPoster(feed, { storage: 'guestbook', account: null })
  * poster.subscribe(({ pending }) => render(pending))
  * await poster.post('hello')
  * ```
@@ -26,7 +28,15 @@ export function createPoster<T, Input = T>(
   feed: Feed<T, Input>,
   options: PosterOptions
 ): Poster<T, Input> {
-  const list = new PendingList<T | Input>(findOrigin(feed), options)
+  const origin = findOrigin(feed)
+  const owner = toOwner(options)
+  if (owner instanceof Error) {
+    throw owner
+  }
+  const list = new PendingList<T | Input>(origin, owner)
+  if (origin.store !== undefined) {
+    list.open() // A server that renders the page has no client, and keeps nothing.
+  }
   const getState = (): PosterState<T | Input> => list.select(feed.getState())
   return {
     post: list.post,
@@ -45,6 +55,7 @@ export function createPoster<T, Input = T>(
           last = state
           report(listener, state)
         }
+        list.confirm()
       }
       const stops = [list.watch(update), feed.subscribe(update)]
       return () => stops.forEach((stop) => stop())

@@ -5,5 +5,13 @@
  */
 
 export { createPoster } from './create-poster.ts'
-export { deletePendingPosts } from './post-queue.ts'
-export type { PendingPost, Poster, PosterOptions, PosterState, PostOptions } from './types.ts'
+export { deletePendingPosts } from './queues.ts'
+export type {
+  DeletePostsOptions,
+  PendingPost,
+  Poster,
+  PosterOptions,
+  PosterState,
+  PostOptions,
+  PostStatus
+} from './types.ts'

@@ -1,83 +1,63 @@
-import { after } from '../../base/lib/async/clock.ts'
-import { until } from '../../base/lib/async/deadline.ts'
+import { after, monotonicNow } from '../../base/lib/async/clock.ts'
+import { type Changing, holdsWithin, until } from '../../base/lib/async/deadline.ts'
 import { whenReady, withCatch } from '../../base/lib/async/when-ready.ts'
-import { assertText } from '../../base/lib/checks.ts'
 import { Listeners, reportAsync } from '../../base/lib/listeners.ts'
 import { toError } from '../../base/lib/to-error.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
 import { ClosedError, hasErrorCode } from '../../errors.ts'
-import { deleteDatabase, toPostsDatabase } from '../lib/database.ts'
-import { announceDeletion, onDeletion } from '../lib/deletion-notice.ts'
+import { onDeletion } from '../lib/deletion-notice.ts'
 import { openChannel } from '../lib/open-channel.ts'
 import type { DurableOutbox } from '../outbox/durable-outbox.ts'
 import { isRetryable, type OutboxEntry } from '../outbox/entry.ts'
-import { createIndexedDbStorage } from '../outbox/indexed-db-storage.ts'
-import { createSendingLock, type SendingLock } from '../outbox/sending-lock.ts'
-import { memoryStorage } from '../outbox/storage.ts'
+import { OUTBOX_DEFAULTS } from '../outbox/options.ts'
+import type { OutboxStorage } from '../outbox/storage.ts'
+import type { Owner } from './owner.ts'
 import { type Post, updatePost } from './post.ts'
-import { PostSender } from './post-sender.ts'
+import { listAddresses, PostSender } from './post-sender.ts'
+import { createPostStorage, locatePosts, openPostOutbox } from './post-storage.ts'
 
 /** A codec that takes longer may be waiting for the user's wallet. */
 const SLOW_CODEC_MS = 1_000
+/** How long a call of `post` waits for something that isn't saved. */
+export const MAX_WAIT_MS = 30_000
 
-const BY_NAME = /* @__PURE__ */ new Map<string, PostQueue>()
-const BY_NODE = /* @__PURE__ */ new WeakMap<object, PostQueue>()
-
-/**
- * Deletes the pending posts of a storage in all tabs, typically to log the user out. Those that
- * haven't been sent yet never will be.
- *
- * @param storage - the name that you passed to {@link createPoster} or `usePost`
- * @throws a {@link StorageError} with the reason `blocked` if a frozen tab keeps the database open.
- * The browser deletes the database once that tab resumes or is closed.
- */
-export async function deletePendingPosts(storage: string): Promise<void> {
-  assertText('storage', storage)
-  BY_NAME.get(storage)?.clear()
-  try {
-    announceDeletion(toPostsDatabase(storage))
-    await deleteDatabase(toPostsDatabase(storage))
-  } catch (error) {
-    if (!hasErrorCode(error, 'ERR_STORAGE') || error.reason !== 'unavailable') {
-      throw error
-    }
-  }
-}
-
-/** Returns the queue of a storage's name, or the one that a light node has in memory. */
-export function findQueue(owner: string | object): PostQueue {
-  const queues = (typeof owner === 'string' ? BY_NAME : BY_NODE) as Map<unknown, PostQueue>
-  const queue = queues.get(owner) ?? new PostQueue(typeof owner === 'string' && owner)
-  queues.set(owner, queue)
-  return queue
-}
-
-/** The posts of one storage that aren't stored yet. It outlives its posters, so a post is still sent after its author has left the room. */
+/** The posts of one account that no feed has listed yet. It outlives its posters, so a post is still sent after its author has left the room. */
 export class PostQueue {
+  readonly owner: Owner
   /** Oldest first. */
   readonly posts = new Set<Post>()
   readonly changes = new Listeners<void>()
-  readonly sender: PostSender = new PostSender(() => this.#onClosed())
+  readonly sender: PostSender = new PostSender(() => this.update())
   /** Why posts are only kept in memory. */
   error: Error | undefined
-  readonly #name: string | false
-  /** Those of {@link posts} that the outbox has or is about to get, by key. */
+  /** The posts that the outbox has or is about to get, by key. */
   readonly #saved = new Map<string, Post>()
   #cleared = new AbortController()
   #opening: Promise<DurableOutbox> | undefined
-  #lock: SendingLock | undefined
-  /** Tells other tabs about a post, since they have closed the database if there was a logout. */
+  /** Tells other tabs of a new post, since a logout has closed their database, and of a final entry, since that is deleted. */
   #tabs: BroadcastChannel | undefined
   /** Keeps posts in order while a codec is busy. Never rejects. */
   #saving: Promise<void> = Promise.resolve()
+  /** Keeps a new post behind those that are just getting their cluster. Never rejects. */
+  #assigning: Promise<unknown> | undefined
+  #waitingCalls = 0
 
-  constructor(name: string | false) {
-    this.#name = name
+  constructor(owner: Owner) {
+    this.owner = owner
   }
 
   /** Aborted by the next call of {@link clear}. */
   get cleared(): AbortSignal {
     return this.#cleared.signal
+  }
+
+  /** True while a poster has a subscriber, or a call of `post` is waiting. */
+  get isInUse(): boolean {
+    return this.changes.size + this.#waitingCalls > 0
+  }
+
+  get #isDurable(): boolean {
+    return this.owner.storage !== false && this.error === undefined
   }
 
   /** Loads the saved posts, and sends them. */
@@ -86,11 +66,26 @@ export class PostQueue {
     return this.#opening
   }
 
+  /** Adds a new post. Resolves once closing the light node can no longer lose it, or waiting is no use. */
+  async submit(post: Post): Promise<void> {
+    const endMs = monotonicNow() + MAX_WAIT_MS
+    const adding = this.#add(post)
+    this.#waitingCalls++
+    await (this.#isDurable && adding)
+    if (!this.#isDurable) {
+      const hasEnded = (): boolean => Boolean(post.anchor ?? post.error ?? post.isGone)
+      const closing = this.owner.storage === false ? undefined : post.home?.peers?.closing
+      const leftMs = Math.max(1, endMs - monotonicNow())
+      await holdsWithin(changesOf(post), hasEnded, leftMs, closing).catch(() => {}) // It waits for the next light node.
+    }
+    this.#waitingCalls--
+  }
+
   /** Encodes and saves a new post, or one for which that has failed. Never rejects. */
-  async add(post: Post): Promise<void> {
+  async #add(post: Post): Promise<void> {
     const show = (): void => {
       post.isShown = true
-      this.changes.emit()
+      this.report(post)
     }
     const fail = (error: unknown): void => {
       post.error = toError(error)
@@ -106,52 +101,91 @@ export class PostQueue {
   }
 
   async #save(post: Post): Promise<void> {
-    const changing = { onChange: (listener: () => void) => this.changes.add(listener) }
-    await until(changing, () => Boolean(post.message ?? post.error ?? post.isGone), undefined)
-    const { key, message, pubsubTopic } = post
-    if (this.#name === false) {
+    const isEncoded = (): boolean => Boolean(post.message ?? post.error ?? post.isGone)
+    await until(changesOf(post), isEncoded, undefined)
+    const { key, message, pubsubTopic, home } = post
+    if (this.owner.storage === false) {
       this.sender.peers?.closing.throwIfAborted()
     }
     const outbox = message && !post.isGone && (await this.open())
+    const clusterId = home?.peers?.clusterId
+    await (clusterId !== undefined && this.#assigning)
     if (outbox && !post.isGone) {
+      const addresses =
+        clusterId === undefined && home?.peers ? listAddresses(home.peers) : undefined
       this.#saved.set(key, post)
-      await outbox.add(message, { id: key, pubsubTopic })
+      await outbox.add(message, { id: key, pubsubTopic }, { clusterId, addresses })
       this.#tabs?.postMessage(key)
-      this.#lock?.takeOver() // This tab is awake, and its feed lists its own posts at once.
+      this.sender.takeOver(clusterId) // This tab is awake, and its feed lists its own posts at once.
     }
   }
 
   retry(post: Post): void {
-    const { key, entry, error, isGone } = post
-    if (!isGone && entry !== undefined) {
-      this.#lock?.takeOver()
+    const { key, entry, error, isGone, anchor } = post
+    if (isGone || anchor !== undefined) {
+      return
+    }
+    if (entry !== undefined) {
+      this.#assign(post)
+      this.report(post)
+      this.sender.pauses.wake()
+      this.sender.takeOver(entry.clusterId)
       // For an entry that is still being sent, `outbox.retry` would make another copy.
       this.#change((outbox) =>
         isRetryable(outbox.get(key) ?? entry) ? outbox.retry(key) : outbox.retryNow()
       )
-    } else if (!isGone && error !== undefined) {
-      reportAsync(() => this.add(post))
+    } else if (error !== undefined) {
+      reportAsync(() => this.#add(post))
     }
   }
 
   /** Hides a post at once. It comes back if the storage fails, because it would then still be sent. */
   discard(post: Post): void {
     post.isGone = true
-    this.#tidy(post)
+    if (!this.#saved.has(post.key)) {
+      this.posts.delete(post)
+    }
+    this.report(post)
     this.#change((outbox) =>
       outbox.cancel(post.key, true).catch((error: unknown) => {
         post.isGone = hasErrorCode(error, 'ERR_CLOSED')
-        this.changes.emit()
+        this.report(post)
       })
     )
   }
 
   /** Notes that a feed lists a post, so that it doesn't stay behind as failed. */
-  confirm(post: Post): void {
+  confirm(post: Post, anchor: string): void {
+    post.anchor = anchor
     post.isListed = true
+    this.drop(post)
     if (post.error !== undefined) {
       this.#change((outbox) => outbox.confirm(post.key))
     }
+  }
+
+  /** Keeps a post from the lists that don't have it yet. */
+  drop(post: Post): void {
+    this.posts.delete(post)
+    this.report(post)
+  }
+
+  report(post: Post): void {
+    post.revision++
+    post.changes.emit()
+    this.changes.emit()
+  }
+
+  /** Reacts to a change of the light nodes. A named storage outlasts a closed one. */
+  update(): void {
+    const isClosed = this.owner.storage === false && this.sender.peers?.closing.aborted
+    if (isClosed) {
+      this.#change((outbox) => outbox.close())
+    }
+    this.#saved.forEach((post) => this.#assign(post))
+    this.#changeAll((post) => {
+      post.error ??= isClosed ? new ClosedError() : undefined
+    })
   }
 
   /** Stops sending, and forgets all posts. The database is opened again on the next use. */
@@ -161,85 +195,139 @@ export class PostQueue {
     this.#opening?.then((outbox) => outbox.close()).catch(() => {})
     this.#opening = undefined
     this.error = undefined
-    this.posts.forEach((post) => (post.isGone = true))
-    this.posts.clear()
     this.#saved.clear()
-    this.changes.emit()
+    this.#changeAll((post) => {
+      post.isGone = true
+      this.posts.delete(post)
+    })
   }
 
-  /** A named storage waits for the next light node. */
-  #onClosed(): void {
-    if (this.#name === false) {
-      this.#change((outbox) => outbox.close())
-      this.posts.forEach((post) => (post.error ??= new ClosedError()))
+  #changeAll(change: (post: Post) => void): void {
+    for (const post of this.posts) {
+      change(post)
+      post.revision++
+      post.changes.emit()
     }
     this.changes.emit()
   }
 
   /** If the change fails, the post stays as it is. */
-  #change(change: (outbox: DurableOutbox) => unknown): void {
-    this.#opening?.then(change).catch(() => {})
+  #change(change: (outbox: DurableOutbox) => unknown): Promise<unknown> | undefined {
+    return this.#opening?.then(change).catch(() => {})
+  }
+
+  /** Saves the cluster of a post that has none, once that is known. The outbox then sends it. */
+  #assign(post: Post): void {
+    const isDue = post.entry && post.entry.clusterId === undefined && !post.isAssigning
+    const clusterId = isDue ? this.sender.findCluster(post) : undefined
+    if (clusterId !== undefined) {
+      post.isAssigning = true
+      this.#assigning = this.#change((outbox) =>
+        outbox.amend(post.key, { clusterId }).finally(() => (post.isAssigning = false))
+      )
+    }
   }
 
   async #open(cleared: AbortSignal): Promise<DurableOutbox> {
+    const { storage: name, account } = this.owner
+    let storage: OutboxStorage | undefined
     let outbox: DurableOutbox | undefined
-    if (this.#name !== false) {
-      const onLost = (): unknown => cleared.aborted || this.clear()
-      const storage = createIndexedDbStorage(toPostsDatabase(this.#name), { onLost }, cleared)
+    if (name !== false) {
       try {
-        this.#tabs ??= this.#joinTabs(toPostsDatabase(this.#name))
-        this.#lock = createSendingLock(storage)
-        outbox = await this.sender.open(storage, this.#lock)
+        this.#tabs ??= this.#joinTabs(locatePosts(name, account))
+        storage = createPostStorage(name, account, () => cleared.aborted || this.clear(), cleared)
+        outbox = await openPostOutbox(storage)
       } catch (error) {
         cleared.throwIfAborted()
+        storage = undefined
         this.error = toError(error)
         this.changes.emit()
       }
     }
-    const opened = outbox ?? (await this.sender.open(memoryStorage(), undefined))
+    const opened = outbox ?? (await openPostOutbox(undefined))
     const track = (entry: OutboxEntry): Promise<void> => this.#track(opened, entry, cleared)
     opened.onChange(({ entry }) => reportAsync(() => track(entry)))
+    if (!cleared.aborted) {
+      this.sender.sendFor(opened, storage)
+    }
+    const leftovers = opened.list().filter(isFinal) // 0.9.0 kept them, and a tab may be closed before it deletes one.
+    if (leftovers.length > 0) {
+      opened.remove(leftovers.map(({ id }) => id)).catch(() => {})
+    }
     await Promise.all(opened.list().map(track))
     return opened
   }
 
-  #joinTabs(database: string): BroadcastChannel {
-    const tabs = openChannel(database)
-    tabs.onmessage = () => this.changes.size > 0 && this.open().catch(() => {})
-    onDeletion(database, () => this.clear()) // A frozen tab gets this too, and then no longer blocks the deletion.
+  #joinTabs({ database, scope }: { database: string; scope: string }): BroadcastChannel {
+    const tabs = openChannel(scope)
+    tabs.onmessage = ({ data }: MessageEvent<string | OutboxEntry>) => {
+      if (typeof data !== 'string') {
+        this.#change((outbox) => this.#track(outbox, data, this.cleared))
+      } else if (this.changes.size > 0) {
+        this.open().catch(() => {})
+      }
+    }
+    for (const name of new Set([database, scope])) {
+      onDeletion(name, () => this.clear()) // A frozen tab gets this too, and then no longer blocks the deletion.
+    }
     return tabs
   }
 
   /** Follows a change of an entry. Loads its post, if that is from another tab or an earlier visit. */
   async #track(outbox: DurableOutbox, entry: OutboxEntry, cleared: AbortSignal): Promise<void> {
     const { id: key, contentTopic, pubsubTopic } = entry
-    const isNew = !this.#saved.has(key) && entry.state !== 'stored' && !entry.isCancelled
+    const isNew = !this.#saved.has(key) && !isFinal(entry)
     const message =
       isNew && ((await outbox.message(key).catch(() => {})) as WakuMessage | undefined)
-    if (message && !this.#saved.has(key) && !cleared.aborted) {
-      const post = { key, contentTopic, pubsubTopic, message }
+    if (message && !this.#saved.has(key) && !cleared.aborted && outbox.get(key)) {
+      const changes = new Listeners<void>()
+      const post = { revision: 0, changes, key, contentTopic, pubsubTopic, message }
       this.#saved.set(key, post)
       this.posts.add(post)
     }
     const post = this.#saved.get(key)
-    if (post !== undefined) {
-      updatePost(post, outbox.get(key) ?? entry)
-      if (post.isGone && post.error) {
-        this.discard(post)
-      } else if (post.isListed) {
-        this.confirm(post)
-      }
-      this.#tidy(post)
+    if (post === undefined) {
+      return
     }
+    const latest = isFinal(entry) ? entry : (outbox.get(key) ?? entry)
+    updatePost(post, latest)
+    if (isFinal(latest)) {
+      this.#finish(outbox, post, latest)
+    } else if (post.isGone && post.error) {
+      this.discard(post)
+    } else if (post.isListed && post.error) {
+      this.#change(() => outbox.confirm(key))
+    } else if (latest.state === 'published' && !this.#isDurable && this.#saved.size === 1) {
+      outbox.retryNow() // A call of `post` is waiting for the look-up.
+    }
+    this.#assign(post)
+    this.report(post)
   }
 
-  /** Lets go of a post that has ended, and reports the change. */
-  #tidy(post: Post): void {
-    const { key, entry, isGone } = post
-    if (entry?.isCancelled || entry?.state === 'stored' || (isGone && !this.#saved.has(key))) {
+  /** Deletes the entry of a stored or discarded post, which would show who wrote it. A stored post stays in memory. */
+  #finish(outbox: DurableOutbox, post: Post, entry: OutboxEntry): void {
+    this.#saved.delete(entry.id)
+    this.#tabs?.postMessage(entry)
+    outbox.remove([entry.id]).catch(() => {}) // The next visit tries again.
+    if (post.isGone) {
       this.posts.delete(post)
-      this.#saved.delete(key)
     }
-    this.changes.emit()
+    // A script may post for months, and never read a feed.
+    const stored = [...this.posts].filter(({ anchor }) => anchor !== undefined)
+    let bytes = 0
+    stored.reverse().forEach((one, index) => {
+      bytes += one.entry?.sizeBytes ?? 0
+      if (index >= OUTBOX_DEFAULTS.maxEntries || bytes > OUTBOX_DEFAULTS.maxBytes) {
+        this.drop(one)
+      }
+    })
   }
+}
+
+function isFinal({ state, isCancelled }: OutboxEntry): boolean {
+  return state === 'stored' || isCancelled === true
+}
+
+function changesOf({ changes }: Post): Changing {
+  return { onChange: (listener) => changes.add(listener) }
 }

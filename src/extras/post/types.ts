@@ -1,13 +1,40 @@
 import type { SchemaIssue } from '../../errors.ts'
 
-/** Options for {@link createPoster} and `usePost`. */
-export interface PosterOptions {
-  /**
-   * The name under which this browser saves pending posts. Use a different name for each network
-   * and account. With `false`, they are kept in memory until the light node is closed.
-   */
-  readonly storage: string | false
+/**
+ * Options for {@link createPoster} and `usePost`.
+ *
+ * @template Waiting - `undefined` for `usePost`, which waits for the account
+ */
+export type PosterOptions<Waiting = never> =
+  | {
+      /** The name under which this browser saves pending posts. */
+      readonly storage: string | false
+      /**
+       * The id of the user who is logged in, or `null` in an app without logins. A poster only shows
+       * and sends the posts of its own account.
+       */
+      readonly account: string | number | null | Waiting
+    }
+  | {
+      /** Keeps pending posts in memory until the light node is closed. `account` is then optional. */
+      readonly storage: false
+    }
+
+/** Options for {@link deletePendingPosts}. */
+export interface DeletePostsOptions {
+  /** The account whose posts to delete. */
+  readonly account: string | number | null
 }
+
+/**
+ * The status of a post.
+ *
+ * - `waiting`: there is no connection.
+ * - `sending`: no store node is known to have the post yet.
+ * - `stored`: a store node has the post.
+ * - `failed`: the post isn't being sent, until you retry it.
+ */
+export type PostStatus = 'waiting' | 'sending' | 'stored' | 'failed'
 
 /** Options for {@link Poster.post}. */
 export interface PostOptions {
@@ -21,8 +48,9 @@ export interface PendingPost<T> {
   readonly key: string
   /** The data as readers will decode it, or else as you passed it. */
   readonly data: T
-  /** `waiting` for a connection, `sending`, or `failed` until you retry or discard the post. */
-  readonly status: 'waiting' | 'sending' | 'failed'
+  readonly status: PostStatus
+  /** The post's cursor, for a link that opens a feed `around` it. Only set once it is `stored`. */
+  readonly anchor: string | undefined
   /** Why the post has failed. Only set if it has. */
   readonly error:
     | (Error & {
@@ -50,10 +78,12 @@ export interface PosterState<T> {
 /** Posts to a feed. Its functions don't use `this`, so you can destructure them. */
 export interface Poster<T, Input = T> {
   /**
-   * Saves a post, and sends it in the background until a store node has it. The promise resolves
-   * once the post is saved, or is in `pending` as `failed`. It never rejects.
+   * Saves a post, and sends it in the background until a store node has it. It never rejects.
+   *
+   * @returns the post's status, once it is saved on the device or has failed. If posts aren't saved,
+   * as in Node.js, it waits until the post is stored or has failed, for at most 30 seconds.
    */
-  readonly post: (data: Input, options?: PostOptions) => Promise<void>
+  readonly post: (data: Input, options?: PostOptions) => Promise<PostStatus>
   /** Calls the listener immediately and after each change. Returns an unsubscribe function. */
   readonly subscribe: (listener: (state: PosterState<T | Input>) => void) => () => void
   /** Returns the current state. */

@@ -1,12 +1,12 @@
 import { useEffect, useMemo, useState, useSyncExternalStore } from 'react'
 import { every, wallNow } from '../../base/lib/async/clock.ts'
-import { reportAsync } from '../../base/lib/listeners.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
 import type { StoreCriteria } from '../../store/model/criteria.ts'
 import { createFeedSource, type UseFeedOptions, type UseFeedResult } from './feed-source.ts'
 import { type NodeOutcome, useNode } from './use-node.ts'
+import { useOlderRef } from './use-older-ref.ts'
 
 /** On a busy page, a dragged slider causes misses too. So the hook stops asking early, but fails late. */
 const MISSES_TO_PAUSE = 4
@@ -68,21 +68,7 @@ export function useFeed<T, Input = T>(
       setComponent({}) // A new identity opens another feed.
     }
   })
-  const [element, olderRef] = useState<Element | null>(null)
-  const { loadOlder, hasOlder, isLoadingOlder } = state
-  useEffect(() => {
-    if (!element || !hasOlder || isLoadingOlder) {
-      return undefined
-    }
-    // A new observer reports at once, so pages are loaded until the element is out of view.
-    const observer = new IntersectionObserver((all) => {
-      if (all.at(-1)?.isIntersecting) {
-        reportAsync(loadOlder)
-      }
-    })
-    observer.observe(element)
-    return () => observer.disconnect()
-  }, [element, loadOlder, hasOlder, isLoadingOlder])
+  const olderRef = useOlderRef(state)
   return useMemo(() => Object.freeze({ ...state, olderRef }), [state])
 }
 

@@ -31,7 +31,7 @@ function Guestbook(props: Book & { node: LightNode | undefined }) {
   const { node, topic, storage, isEncrypted, keyByte = 1, around } = props
   const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(keyByte) }) : text()
   const feed = useFeed(node, { contentTopics: [topic] }, { codec, around })
-  const result = usePost(feed, { storage })
+  const result = usePost(feed, { storage, account: null })
   useLayoutEffect(() => {
     const { pending } = (poster = result)
     const keys = [...pending.map(({ key }) => key), ...feed.messages.map(({ id }) => id)]

@@ -30,7 +30,7 @@ async function useFeed(serviceNode, name, show) {
   for (const data of ['a', 'b', 'c']) await say(data)
 
   const feed = createFeed(store, { contentTopics: [contentTopic] }, { codec, pageSize: 1 })
-  const hide = show({ feed, poster: createPoster(feed, { storage: name }) })
+  const hide = show({ feed, poster: createPoster(feed, { storage: name, account: null }) })
   await shows('c')
   document.querySelector('button').click()
   await shows('b,c')

@@ -2,6 +2,7 @@
 
 import { isMisbuilt, MISBUILT } from '../../../base/message/topics.ts'
 import { InvalidArgumentError } from '../../../errors.ts'
+import { findMisbuiltStorage } from '../../lib/storage-names.ts'
 import type { ChannelOptions } from '../options.ts'
 import { listTopics } from './list-topics.ts'
 
@@ -18,11 +19,7 @@ export function findMisbuiltName(
       MISBUILT
     )
   }
-  const word =
-    typeof storage === 'string' && /\b(undefined|null|object Object)\b/.exec(storage)?.[0]
-  return word
-    ? new InvalidArgumentError('storage', `contains "${word}"; check the values used to build it`)
-    : undefined
+  return findMisbuiltStorage(storage)
 }
 
 /** Throws the error unless the storage already has the topic. */

@@ -114,7 +114,7 @@ export class Relations<T> {
     const relation = await this.describe(content, entry?.enqueuedAtMs)
     signal.throwIfAborted()
     if (entry && relation && this.#isVague(entry) && relation.kind !== entry.relation?.kind) {
-      await outbox.relate(id, relation)
+      await outbox.amend(id, { relation })
     }
     this.#unchecked.delete(id)
   }

@@ -113,7 +113,7 @@ export class Sender<T> {
       const { contentTopic, payload, version, meta } = copy
       const options = { id, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered }
       const relation = await this.#relations.describe(list.contentOf(id))
-      await outbox.add({ contentTopic, payload, version, meta }, options, relation)
+      await outbox.add({ contentTopic, payload, version, meta }, options, { relation })
     }
     await this.shown()
   }
@@ -195,7 +195,7 @@ export class Sender<T> {
     for (;;) {
       try {
         released.throwIfAborted()
-        return await outbox.add(message, options, relation)
+        return await outbox.add(message, options, { relation })
       } catch (error) {
         if (!hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') || !this.#mayWait(isInHandler)) {
           throw error

@@ -32,7 +32,8 @@ export async function visitStorage<T>(
     return await task({
       archive,
       outbox: { entries: () => readEntries(`${storage}/outbox`) },
-      forgetEntries: (topic) => forgetEntries(`${storage}/outbox`, topic),
+      forgetEntries: (topic) =>
+        forgetEntries(`${storage}/outbox`, ({ contentTopic }) => contentTopic === topic),
       forgetMessages: (topic, marks) => forgetMessages(storage, topic, marks)
     })
   } finally {
