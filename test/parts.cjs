@@ -65,6 +65,7 @@ exports.PARTS = [
       'input',
       'light-push',
       'migrate-entry',
+      'networks',
       'no-locks',
       'outbox',
       'repeated-pushes',

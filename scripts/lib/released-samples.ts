@@ -13,6 +13,11 @@ const UPGRADES = [
       code
         .replace('```ts\n', "$&import { follow } from 'waku-light'; ")
         .replace('store.follow(', 'follow(store, ')
+  },
+  {
+    step: 'Add `account` to the options of `createPoster` and `usePost`',
+    samples: ['docs/feed.md:85', 'docs/feed.md:151'],
+    edit: (code: string) => code.replace(/storage: '[\w-]+'/, '$&, account: null')
   }
 ]
 

@@ -98,7 +98,7 @@ describe('the live feed in React [slow]', () => {
       const { Activity, createElement, useEffect, useSyncExternalStore } = React
       const imports = { React, useEffect, useSyncExternalStore, useFeed, usePost, text }
       const LiveFeed = await run(`${recipe}; return LiveFeed`, imports)
-      const feed = createElement(LiveFeed, { room: 'lobby', initialPage })
+      const feed = createElement(LiveFeed, { room: 'lobby', account: null, initialPage })
       const html = renderToString(createElement(Activity, null, feed))
       expect(html, 'each press of Enter would be a post after hydration').to.include(
         '<button disabled'
@@ -412,6 +412,47 @@ describe('the live feed in React [slow]', () => {
       expect(await tab.evaluate(top)).to.be.closeTo(before as number, 1)
     })
   }
+
+  for (const [name, props, scroller] of [
+    ['a box', { style: { height: 500, overflow: 'auto' } }, "document.querySelector('section')"],
+    [
+      'a page with a spinner',
+      { style: { paddingTop: 500 }, hasSpinner: true },
+      'document.scrollingElement'
+    ]
+  ] as const) {
+    it(`loads one page for each scroll to the top of ${name}, and holds its position`, async () => {
+      const service = await open(120)
+      await provideNode(service.address)
+      await call('chat', props)
+      for (const oldest of [80, 40]) {
+        await shows(texts(oldest, 120).reverse())
+        const top = `[...document.querySelectorAll('p')].find((row) => row.textContent === 'm${oldest}').getBoundingClientRect().top`
+        const before = await tab.evaluate(`${scroller}.scrollTop = 0; ${top}`)
+        await shows(texts(oldest - 40, 120).reverse())
+        expect(await tab.evaluate(top)).to.be.closeTo(before as number, 1)
+      }
+    })
+  }
+
+  it('has a plain poster with Retry and Discard', async () => {
+    let isClosed = true
+    const service = await open(0, { validate: () => !isClosed || { reason: 'We are closed' } })
+    await tab.evaluate(`(async ({ createFeed, createLightNode, createPoster, StoreClient, text }) => {
+      const store = new StoreClient(await createLightNode({ serviceNodes: ['${service.address}'] }))
+      const contentTopics = ['${TOPIC}']
+      ${readRecipe(FEED_GUIDE, 'createPoster(')}
+      await poster.post('again')
+    })(page.imports)`)
+    await tab.getByText('again (We are closed)').waitFor()
+    isClosed = false
+    await tab.getByText('Discard').first().click()
+    await tab.getByText('hello').waitFor({ state: 'detached' })
+    await tab.getByText('Retry').click()
+    await shows([])
+    const { messages } = await readPage(service.address)
+    expect(messages.map(({ data }) => data)).to.deep.equal(['again'])
+  })
 
   it('shows a refused post with its reason, and sends it again on request', async () => {
     let isClosed = true

@@ -26,10 +26,12 @@ export class PostQueue {
   readonly owner: Owner
   /** Oldest first. */
   readonly posts = new Set<Post>()
-  readonly changes = new Listeners<void>()
-  readonly sender: PostSender = new PostSender(() => this.update())
+  readonly sender: PostSender = new PostSender(this)
   /** Why posts are only kept in memory. */
   error: Error | undefined
+  readonly #changes = new Listeners<void>()
+  /** The posts that a call of `post` is waiting for, unless their author has left since. */
+  readonly #awaited = new Set<Post>()
   /** The posts that the outbox has or is about to get, by key. */
   readonly #saved = new Map<string, Post>()
   #cleared = new AbortController()
@@ -40,7 +42,6 @@ export class PostQueue {
   #saving: Promise<void> = Promise.resolve()
   /** Keeps a new post behind those that are just getting their cluster. Never rejects. */
   #assigning: Promise<unknown> | undefined
-  #waitingCalls = 0
 
   constructor(owner: Owner) {
     this.owner = owner
@@ -53,11 +54,25 @@ export class PostQueue {
 
   /** True while a poster has a subscriber, or a call of `post` is waiting. */
   get isInUse(): boolean {
-    return this.changes.size + this.#waitingCalls > 0
+    return this.#changes.size + this.#awaited.size > 0
   }
 
   get #isDurable(): boolean {
     return this.owner.storage !== false && this.error === undefined
+  }
+
+  /** Fails the posts of a closed light node. A named storage keeps them for the next one. */
+  get #closedError(): Error | undefined {
+    return this.owner.storage === false ? this.sender.peers?.closing.reason : undefined
+  }
+
+  onChange(listener: () => void): () => void {
+    const remove = this.#changes.add(listener)
+    return () => {
+      remove()
+      this.#awaited.clear()
+      this.sender.reroute()
+    }
   }
 
   /** Loads the saved posts, and sends them. */
@@ -69,8 +84,9 @@ export class PostQueue {
   /** Adds a new post. Resolves once closing the light node can no longer lose it, or waiting is no use. */
   async submit(post: Post): Promise<void> {
     const endMs = monotonicNow() + MAX_WAIT_MS
+    this.#awaited.add(post)
     const adding = this.#add(post)
-    this.#waitingCalls++
+    await (this.#isDurable && this.open().catch(() => {})) // It shows whether the storage works.
     await (this.#isDurable && adding)
     if (!this.#isDurable) {
       const hasEnded = (): boolean => Boolean(post.anchor ?? post.error ?? post.isGone)
@@ -78,7 +94,8 @@ export class PostQueue {
       const leftMs = Math.max(1, endMs - monotonicNow())
       await holdsWithin(changesOf(post), hasEnded, leftMs, closing).catch(() => {}) // It waits for the next light node.
     }
-    this.#waitingCalls--
+    this.#awaited.delete(post)
+    this.sender.reroute()
   }
 
   /** Encodes and saves a new post, or one for which that has failed. Never rejects. */
@@ -104,15 +121,17 @@ export class PostQueue {
     const isEncoded = (): boolean => Boolean(post.message ?? post.error ?? post.isGone)
     await until(changesOf(post), isEncoded, undefined)
     const { key, message, pubsubTopic, home } = post
-    if (this.owner.storage === false) {
-      this.sender.peers?.closing.throwIfAborted()
+    if (this.#closedError !== undefined) {
+      throw this.#closedError
     }
     const outbox = message && !post.isGone && (await this.open())
     const clusterId = home?.peers?.clusterId
-    await (clusterId !== undefined && this.#assigning)
+    if (clusterId !== undefined) {
+      this.sender.reroute() // The cluster may have become known just now.
+      await this.#assigning
+    }
     if (outbox && !post.isGone) {
-      const addresses =
-        clusterId === undefined && home?.peers ? listAddresses(home.peers) : undefined
+      const addresses = clusterId === undefined ? listAddresses(home?.peers) : undefined
       this.#saved.set(key, post)
       await outbox.add(message, { id: key, pubsubTopic }, { clusterId, addresses })
       this.#tabs?.postMessage(key)
@@ -173,19 +192,16 @@ export class PostQueue {
   report(post: Post): void {
     post.revision++
     post.changes.emit()
-    this.changes.emit()
+    this.#changes.emit()
   }
 
-  /** Reacts to a change of the light nodes. A named storage outlasts a closed one. */
+  /** Reacts to a change of the light nodes. */
   update(): void {
-    const isClosed = this.owner.storage === false && this.sender.peers?.closing.aborted
-    if (isClosed) {
+    if (this.#closedError !== undefined) {
       this.#change((outbox) => outbox.close())
     }
     this.#saved.forEach((post) => this.#assign(post))
-    this.#changeAll((post) => {
-      post.error ??= isClosed ? new ClosedError() : undefined
-    })
+    this.#changeAll((post) => (post.error ??= this.#closedError))
   }
 
   /** Stops sending, and forgets all posts. The database is opened again on the next use. */
@@ -208,7 +224,7 @@ export class PostQueue {
       post.revision++
       post.changes.emit()
     }
-    this.changes.emit()
+    this.#changes.emit()
   }
 
   /** If the change fails, the post stays as it is. */
@@ -241,7 +257,7 @@ export class PostQueue {
         cleared.throwIfAborted()
         storage = undefined
         this.error = toError(error)
-        this.changes.emit()
+        this.#changes.emit()
       }
     }
     const opened = outbox ?? (await openPostOutbox(undefined))
@@ -250,10 +266,7 @@ export class PostQueue {
     if (!cleared.aborted) {
       this.sender.sendFor(opened, storage)
     }
-    const leftovers = opened.list().filter(isFinal) // 0.9.0 kept them, and a tab may be closed before it deletes one.
-    if (leftovers.length > 0) {
-      opened.remove(leftovers.map(({ id }) => id)).catch(() => {})
-    }
+    this.#delete(opened, opened.list().filter(isFinal)) // 0.9.0 kept them, and a tab may be closed before it deletes one.
     await Promise.all(opened.list().map(track))
     return opened
   }
@@ -263,7 +276,7 @@ export class PostQueue {
     tabs.onmessage = ({ data }: MessageEvent<string | OutboxEntry>) => {
       if (typeof data !== 'string') {
         this.#change((outbox) => this.#track(outbox, data, this.cleared))
-      } else if (this.changes.size > 0) {
+      } else if (this.#changes.size > 0) {
         this.open().catch(() => {})
       }
     }
@@ -291,24 +304,38 @@ export class PostQueue {
     }
     const latest = isFinal(entry) ? entry : (outbox.get(key) ?? entry)
     updatePost(post, latest)
+    post.error ??= this.#closedError
     if (isFinal(latest)) {
-      this.#finish(outbox, post, latest)
+      this.#delete(outbox, [latest])
+      this.#finish(post)
     } else if (post.isGone && post.error) {
       this.discard(post)
     } else if (post.isListed && post.error) {
       this.#change(() => outbox.confirm(key))
-    } else if (latest.state === 'published' && !this.#isDurable && this.#saved.size === 1) {
-      outbox.retryNow() // A call of `post` is waiting for the look-up.
+    } else if (latest.state === 'published' && !this.#isDurable && this.#isAllSent()) {
+      outbox.retryNow() // A call of `post` may be waiting for the look-up.
     }
     this.#assign(post)
     this.report(post)
   }
 
-  /** Deletes the entry of a stored or discarded post, which would show who wrote it. A stored post stays in memory. */
-  #finish(outbox: DurableOutbox, post: Post, entry: OutboxEntry): void {
-    this.#saved.delete(entry.id)
-    this.#tabs?.postMessage(entry)
-    outbox.remove([entry.id]).catch(() => {}) // The next visit tries again.
+  #isAllSent(): boolean {
+    return [...this.#saved.values()].every(
+      ({ entry, error }) => error ?? entry?.state === 'published'
+    )
+  }
+
+  /** Deletes the entries of stored or discarded posts, which would show who wrote them. */
+  #delete(outbox: DurableOutbox, entries: readonly OutboxEntry[]): void {
+    if (entries.length > 0) {
+      entries.forEach((entry) => this.#tabs?.postMessage(entry))
+      outbox.remove(entries.map(({ id }) => id)).catch(() => {}) // The next visit tries again.
+    }
+  }
+
+  /** Leaves a stored post in memory, for the feeds. */
+  #finish(post: Post): void {
+    this.#saved.delete(post.key)
     if (post.isGone) {
       this.posts.delete(post)
     }
@@ -318,6 +345,7 @@ export class PostQueue {
     stored.reverse().forEach((one, index) => {
       bytes += one.entry?.sizeBytes ?? 0
       if (index >= OUTBOX_DEFAULTS.maxEntries || bytes > OUTBOX_DEFAULTS.maxBytes) {
+        one.isGone = true
         this.drop(one)
       }
     })

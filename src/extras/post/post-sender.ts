@@ -14,70 +14,129 @@ import type { Post } from './post.ts'
 
 /** A light node that posters have used. */
 interface Link {
+  readonly peers: ServicePeers
   readonly store: ClientReader
   readonly pusher: Pusher
   /** The content topics of those posters. */
   readonly topics: Set<string>
+  /** Set once another account has used it, since it may then have that user's login. */
+  isSuperseded?: boolean
+}
+
+/** The sending to one cluster. */
+interface Route {
+  readonly link: Link
+  readonly lock: SendingLock | undefined
   readonly ended: AbortController
-  /** The outbox that it sends for. */
-  outbox?: DurableOutbox | undefined
-  lock?: SendingLock | undefined
+}
+
+/** What a sender needs from its queue. */
+interface SenderOwner {
+  /** True while the account is still here, so that it keeps a light node that it shares. */
+  readonly isInUse: boolean
+  /** Called when a light node has come, has learnt its cluster, or is gone. */
+  update(): void
 }
 
 /** Returns the addresses that the app has given a light node. They stand for its network until the cluster is known. */
-export function listAddresses({ peers }: ServicePeers): string[] {
-  return peers.flatMap(({ source, multiaddrs }) => (source === 'app' ? multiaddrs : []))
+export function listAddresses(node: ServicePeers | undefined): string[] {
+  return node?.peers.flatMap(({ source, multiaddrs }) => (source === 'app' ? multiaddrs : [])) ?? []
 }
 
-/** Lets an outbox send to each cluster through the light node that was used for it last. */
+export function hasAddress(node: ServicePeers, addresses: readonly string[]): boolean {
+  return listAddresses(node).some((address) => addresses.includes(address))
+}
+
+/** Lets an outbox send to each cluster through one light node: the latest one that is connected. */
 export class PostSender {
   readonly createWrittenAt: () => bigint = distinctTimes(
     () => this.#last?.pusher.nodeClock.now() ?? wallNow()
   )
   /** Those between the attempts to learn a cluster. */
   readonly pauses = new Pauses()
+  readonly #owner: SenderOwner
+  /** The open light nodes, in the order of their last use. */
   readonly #links = new Map<ServicePeers, Link>()
-  readonly #onChange: () => void
+  readonly #routes = new Map<number, Route>()
   #last: Link | undefined
   #outbox: DurableOutbox | undefined
   #storage: OutboxStorage | undefined
 
-  /** @param onChange - called when a light node has come, has learnt its cluster, or is closed */
-  constructor(onChange: () => void) {
-    this.#onChange = onChange
+  constructor(owner: SenderOwner) {
+    this.#owner = owner
   }
 
   /** The light node that was used last. */
   get peers(): ServicePeers | undefined {
-    return this.#last?.store.servicePeers
+    return this.#last?.peers
   }
 
   use(store: ClientReader, topics: readonly string[]): void {
     const peers = store.servicePeers
-    const link = this.#links.get(peers) ?? this.#link(store)
-    const isNew = link !== this.#last || topics.some((topic) => !link.topics.has(topic))
+    const link = this.#links.get(peers) ?? this.#createLink(store)
     topics.forEach((topic) => link.topics.add(topic))
+    link.isSuperseded = false
     this.#last = link
-    if (isNew || (link.outbox === undefined && peers.clusterId !== undefined)) {
-      this.#update(link)
+    this.#links.delete(peers)
+    if (!peers.closing.aborted) {
+      this.#links.set(peers, link)
+    }
+    this.reroute()
+  }
+
+  supersede(peers: ServicePeers): void {
+    const link = this.#links.get(peers)
+    if (link !== undefined && !link.isSuperseded) {
+      link.isSuperseded = true
+      this.reroute()
     }
   }
 
-  release(peers: ServicePeers): void {
-    this.#links.get(peers)?.ended.abort()
-    this.#links.delete(peers)
+  /** True if a light node is left to another account. */
+  isWithheld(peers: ServicePeers): boolean {
+    return this.#links.get(peers)?.isSuperseded === true && !this.#owner.isInUse
   }
 
   /** @param storage - the one that other tabs share, if any */
   sendFor(outbox: DurableOutbox, storage: OutboxStorage | undefined): void {
     this.#outbox = outbox
     this.#storage = storage
-    this.#links.forEach((link) => this.#update(link))
+    this.#routes.clear() // They have ended with the last outbox.
+    this.reroute()
   }
 
   /** Makes this tab the one that sends to a cluster. */
   takeOver(clusterId: number | undefined): void {
-    this.#links.forEach(({ lock }, peers) => peers.clusterId === clusterId && lock?.takeOver())
+    this.#routes.get(clusterId ?? -1)?.lock?.takeOver()
+  }
+
+  /** Chooses the light node of each cluster anew. */
+  reroute(): void {
+    const chosen = new Map<number, Link>()
+    for (const [peers, link] of this.#links) {
+      const { clusterId, isConnected } = peers
+      if (clusterId !== undefined && !this.isWithheld(peers)) {
+        const other = chosen.get(clusterId)
+        chosen.set(clusterId, other?.peers.isConnected && !isConnected ? other : link)
+      }
+    }
+    const clusters = new Set([...this.#routes.keys(), ...chosen.keys()])
+    const changed = [...clusters].filter((id) => this.#routes.get(id)?.link !== chosen.get(id))
+    for (const clusterId of changed) {
+      const link = chosen.get(clusterId)
+      this.#routes.get(clusterId)?.ended.abort()
+      this.#routes.delete(clusterId)
+      if (link !== undefined) {
+        const { pusher: lightPush, store } = link
+        const lock = this.#storage && createSendingLock(this.#storage)
+        const ended = new AbortController()
+        this.#routes.set(clusterId, { link, lock, ended })
+        this.#outbox?.send({ clusterId, lightPush, store, locks: lock }, ended.signal)
+      }
+    }
+    if (changed.length > 0) {
+      this.#owner.update()
+    }
   }
 
   /** Returns the cluster that a post was written for, as far as that is known. */
@@ -91,63 +150,36 @@ export class PostSender {
     )
   }
 
-  /** Returns the light nodes of this tab that may send a post whose cluster is unknown. */
+  /** Returns the light nodes of this tab that a post may have been written for, if its cluster is unknown. */
   findNodes({ home, entry, contentTopic }: Post): ServicePeers[] {
-    const isMatch = ([peers, { topics }]: [ServicePeers, Link]): boolean => {
-      if (peers === home?.peers) {
-        return true
-      }
-      const addresses = entry?.addresses ?? (home?.peers ? listAddresses(home.peers) : [])
-      const isHomeless = home?.peers ? home.peers.closing.aborted : !home?.isWaiting
-      return addresses.length > 0
-        ? listAddresses(peers).some((address) => addresses.includes(address))
-        : isHomeless && topics.has(contentTopic)
+    const nodes = [...this.#links.keys()]
+    const addresses = entry?.addresses?.length ? entry.addresses : listAddresses(home?.peers)
+    const hasHome = home?.peers ? !home.peers.closing.aborted : home?.isWaiting
+    if (hasHome || addresses.length > 0) {
+      return nodes.filter((peers) => peers === home?.peers || hasAddress(peers, addresses))
     }
-    return [...this.#links].filter(isMatch).map(([peers]) => peers)
+    const onTopic = nodes.filter((peers) => this.#links.get(peers)?.topics.has(contentTopic))
+    // 0.9.0 saved no addresses either, but asked for a storage for each network.
+    return onTopic.length === 0 && entry && entry.addresses === undefined ? nodes : onTopic
   }
 
-  #link(store: ClientReader): Link {
+  #createLink(store: ClientReader): Link {
     const peers = store.servicePeers
-    const ended = new AbortController()
-    const link: Link = { store, pusher: createPusher(peers, {}), topics: new Set(), ended }
-    if (peers.closing.aborted) {
-      return link
+    const { closing } = peers
+    const update = (): void => {
+      this.reroute()
+      this.#owner.update()
     }
-    const { signal } = ended
-    const onClosed = (): void => {
-      this.release(peers)
-      this.#onChange()
+    if (!closing.aborted) {
+      peers.onChange(() => this.reroute())
+      onConnect(peers, () => {
+        this.pauses.wake()
+        this.#outbox?.retryNow()
+      })
+      onOnline(() => this.pauses.wake(), closing)
+      retry(this.pauses, () => peers.network(closing), closing).then(update, () => {}) // It was closed.
+      closing.addEventListener('abort', () => this.#links.delete(peers) && update())
     }
-    const onConnected = (): void => {
-      this.pauses.wake()
-      link.outbox?.retryNow()
-    }
-    this.#links.set(peers, link)
-    peers.closing.addEventListener('abort', onClosed, { signal })
-    signal.addEventListener('abort', onConnect(peers, onConnected))
-    onOnline(() => this.pauses.wake(), signal)
-    retry(this.pauses, () => peers.network(signal), signal).then(
-      () => this.#update(link),
-      () => {} // The link has ended.
-    )
-    return link
-  }
-
-  /** Starts to send through a link once its cluster is known, in place of any other link to that cluster. */
-  #update(link: Link): void {
-    const { store, pusher, ended } = link
-    const { clusterId } = store.servicePeers
-    const isLinked = this.#links.get(store.servicePeers) === link
-    if (isLinked && clusterId !== undefined && link.outbox !== this.#outbox) {
-      for (const [peers, other] of this.#links) {
-        if (other !== link && other.outbox !== undefined && peers.clusterId === clusterId) {
-          this.release(peers)
-        }
-      }
-      link.outbox = this.#outbox
-      link.lock = this.#storage && createSendingLock(this.#storage)
-      link.outbox?.send({ clusterId, lightPush: pusher, store, locks: link.lock }, ended.signal)
-    }
-    this.#onChange()
+    return { peers, store, pusher: createPusher(peers, {}), topics: new Set() }
   }
 }

@@ -17,7 +17,7 @@ export class PosterMemory {
   login: { readonly owner: Owner; readonly store: ClientReader | undefined } | undefined
   lastOwner: Owner | undefined
   readonly logins = new Listeners<void>()
-  #home: Home = {}
+  home: Home = {}
   /** Without a storage, the posts that wait for a light node. They belong to the first one, and not to the next user's. */
   #early: PostQueue | undefined
 
@@ -29,9 +29,9 @@ export class PosterMemory {
 
   /** Returns the home of new posts. Those that were written without a light node get the next one. */
   findHome(peers: ServicePeers | undefined): Home {
-    this.#home.peers ??= peers
-    this.#home = this.#home.peers === peers ? this.#home : { peers }
-    return this.#home
+    this.home.peers ??= peers
+    this.home = this.home.peers === peers ? this.home : { peers }
+    return this.home
   }
 
   /** Returns the queues whose posts a feed shows. */

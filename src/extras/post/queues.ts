@@ -3,6 +3,7 @@
 import { assertKnownKeys, assertText } from '../../base/lib/checks.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
+import type { ClientReader } from '../../store/store-client.ts'
 import { deleteDatabase } from '../lib/database.ts'
 import { announceDeletion } from '../lib/deletion-notice.ts'
 import { toPostsDatabases } from '../lib/storage-names.ts'
@@ -16,31 +17,36 @@ type ByAccount = Map<Owner['account'], PostQueue>
 
 const BY_STORAGE = /* @__PURE__ */ new Map<string, ByAccount>()
 const BY_NODE = /* @__PURE__ */ new WeakMap<ServicePeers, ByAccount>()
-
-function queuesOf(storage: Owner['storage'], peers: ServicePeers | undefined): ByAccount {
-  const all = (storage === false ? BY_NODE : BY_STORAGE) as Map<unknown, ByAccount>
-  const queues: ByAccount = all.get(storage || peers) ?? new Map()
-  all.set(storage || peers, queues)
-  return queues
-}
+/** The queues that have used a light node. */
+const USERS = /* @__PURE__ */ new WeakMap<ServicePeers, Set<PostQueue>>()
 
 /** @param peers - required without a storage */
 export function findQueue(owner: Owner, peers: ServicePeers | undefined): PostQueue {
-  const queues = queuesOf(owner.storage, peers)
-  const queue = queues.get(owner.account) ?? new PostQueue(owner)
-  queues.set(owner.account, queue)
+  const { storage, account } = owner
+  const all = (storage === false ? BY_NODE : BY_STORAGE) as Map<unknown, ByAccount>
+  const queues: ByAccount = all.get(storage || peers) ?? new Map()
+  const queue = queues.get(account) ?? new PostQueue(owner)
+  all.set(storage || peers, queues.set(account, queue))
   return queue
 }
 
-/** Takes a light node from the accounts that have left, because it may now have another user's login. */
-export function releaseNode(
+/** Lets a queue send through the light node of a client. */
+export function lendNode(queue: PostQueue, store: ClientReader, topics: readonly string[]): void {
+  const peers = store.servicePeers
+  switchAccount(peers, queue.owner.storage, queue.owner.account)
+  USERS.set(peers, (USERS.get(peers) ?? new Set()).add(queue))
+  queue.sender.use(store, topics)
+}
+
+/** Tells the other accounts of a light node that it may have a new login. Posts without an account count only in the same storage. */
+export function switchAccount(
   peers: ServicePeers,
   storage: Owner['storage'],
-  currentAccount?: Owner['account']
+  account: Owner['account'] | undefined
 ): void {
-  for (const [account, queue] of queuesOf(storage, peers)) {
-    if (account !== currentAccount && !queue.isInUse) {
-      queue.sender.release(peers)
+  for (const { owner, sender } of USERS.get(peers) ?? []) {
+    if (owner.account !== account && (owner.storage === storage || (owner.account && account))) {
+      sender.supersede(peers)
     }
   }
 }

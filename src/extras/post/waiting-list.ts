@@ -5,7 +5,7 @@ import { type Owner, toKey } from './owner.ts'
 import { NOTHING_PENDING, PendingList } from './pending-list.ts'
 import { MAX_WAIT_MS } from './post-queue.ts'
 import type { PosterMemory } from './poster-memory.ts'
-import { releaseNode } from './queues.ts'
+import { switchAccount } from './queues.ts'
 import type { PosterOptions, PosterState, PostOptions, PostStatus } from './types.ts'
 
 /** Stands in for the {@link PendingList} of a hook that doesn't know its user. */
@@ -50,7 +50,7 @@ export class WaitingList<T> {
     const { store } = this.#origin
     this.#memory.login = undefined
     if (store !== undefined) {
-      releaseNode(store.servicePeers, this.#storage)
+      switchAccount(store.servicePeers, this.#storage, undefined)
     }
     return () => {}
   }

@@ -2,9 +2,10 @@
 import { createElement, StrictMode, useLayoutEffect } from 'react'
 import { flushSync } from 'react-dom'
 import { createRoot } from 'react-dom/client'
-import { text } from 'waku-light'
+import { createFeed, StoreClient, text } from 'waku-light'
 import { encrypted } from 'waku-light/encryption'
 import { createLightNode, type LightNode } from 'waku-light/node'
+import { createPoster } from 'waku-light/post'
 import { type UsePostResult, useFeed, usePost } from 'waku-light/react'
 
 export { deleteStorage } from 'waku-light/channel'
@@ -13,6 +14,7 @@ export { deletePendingPosts } from 'waku-light/post'
 export interface Book {
   readonly topic: string
   readonly storage: string | false
+  readonly account: string | null | undefined
   readonly isEncrypted?: boolean
   /** Each byte of the key. */
   readonly keyByte?: number
@@ -26,12 +28,13 @@ export let poster: UsePostResult<string>
 const known = new Map<string, string>()
 let root: ReturnType<typeof createRoot> | undefined
 let latest: Book
+let lightNode: LightNode | undefined
 
 function Guestbook(props: Book & { node: LightNode | undefined }) {
-  const { node, topic, storage, isEncrypted, keyByte = 1, around } = props
+  const { node, topic, storage, account, isEncrypted, keyByte = 1, around } = props
   const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(keyByte) }) : text()
   const feed = useFeed(node, { contentTopics: [topic] }, { codec, around })
-  const result = usePost(feed, { storage, account: null })
+  const result = usePost(feed, { storage, account })
   useLayoutEffect(() => {
     const { pending } = (poster = result)
     const keys = [...pending.map(({ key }) => key), ...feed.messages.map(({ id }) => id)]
@@ -61,9 +64,33 @@ export function change(book: Book): string[] {
   return shown.pending
 }
 
-/** Gives it a new light node. */
-export async function connect(address: string): Promise<void> {
-  show(latest, await createLightNode({ serviceNodes: [address] }))
+/** Gives it a new light node. With a cluster, that need not connect to know its network. */
+export async function connect(address: string, clusterId?: number): Promise<void> {
+  const network = clusterId ? { clusterId, shards: [0, 1, 2, 3, 4, 5, 6, 7] } : undefined
+  lightNode = await createLightNode({ serviceNodes: [address], network })
+  flushSync(() => show(latest, lightNode))
+}
+
+/** Changes the user, and keeps the light node. */
+export function logIn(account: Book['account']): void {
+  flushSync(() => show({ ...latest, account }, lightNode))
+}
+
+/** Unmounts the guestbook. */
+export function leave(): void {
+  flushSync(() => root?.render(null))
+}
+
+/** Creates a poster that nobody subscribes to. */
+export async function createSilentPoster(
+  address: string,
+  { topic, storage, account = null }: Book
+) {
+  const store = new StoreClient(await createLightNode({ serviceNodes: [address] }))
+  createPoster(createFeed(store, { contentTopics: [topic] }, { codec: text() }), {
+    storage,
+    account
+  })
 }
 
 /** Returns all that the databases hold, as text. */
@@ -72,6 +99,7 @@ export async function dump(): Promise<string> {
     new Promise<T>((resolve) => (request.onsuccess = () => resolve(request.result)))
   const all: unknown[] = []
   for (const { name = '' } of await indexedDB.databases()) {
+    all.push(name)
     const database = await resultOf(indexedDB.open(name))
     for (const store of database.objectStoreNames) {
       all.push(await resultOf(database.transaction(store).objectStore(store).getAll()))

@@ -48,7 +48,7 @@ describe('posts in the tabs of a browser [slow]', () => {
   })
   beforeEach(() => {
     leadMs = 0
-    book = { topic: `/book/1/${++count}/plain`, storage: `book ${count}` }
+    book = { topic: `/book/1/${++count}/plain`, storage: `book ${count}`, account: 'author' }
   })
   afterEach(async () => {
     const [blank, ...tabs] = browser.context.pages()
@@ -114,7 +114,7 @@ describe('posts in the tabs of a browser [slow]', () => {
     await connect(sender)
     await dropsContent(tab)
     await shows(sender, [data])
-    await shows(tab, [], [`${data} waiting`])
+    await shows(tab, [], [`${data} stored`])
     return tab
   }
 
@@ -128,7 +128,8 @@ describe('posts in the tabs of a browser [slow]', () => {
       expect(await hasSaved(first, 'my diary')).to.equal(!isEncrypted)
       await Promise.all([connect(first), connect(second)])
       for (const tab of [first, second]) await shows(tab, ['my diary'])
-      await dropsContent(first)
+      await waitFor('no trace', async () => !(await hasSaved(first, book.topic)))
+      expect(await hasSaved(first, 'author')).to.equal(false)
       expect(await countStored()).to.equal(1)
     })
 
@@ -165,6 +166,7 @@ describe('posts in the tabs of a browser [slow]', () => {
   for (const [what, change] of Object.entries({
     room: { topic: '/book/1/other/plain' },
     storage: { storage: 'other' },
+    account: { account: 'other' },
     key: { keyByte: 2 }
   })) {
     it(`doesn't take a stored post along to another ${what}`, async () => {
@@ -193,8 +195,11 @@ describe('posts in the tabs of a browser [slow]', () => {
     await shows(tab, ['fine'], failed)
     await connect(await open(tab))
     await shows(tab, ['fine'], failed)
+    const other = await open()
+    await shows(other, [], failed)
     await tab.evaluate(() => page.poster.pending.forEach(({ discard }) => discard()))
-    await dropsContent(tab)
+    await shows(other, [], [], ['ad', 'junk'])
+    await waitFor('no trace', async () => !(await hasSaved(tab, book.topic)))
   })
 
   it('is waiting as soon as the device is offline', async () => {
@@ -227,7 +232,7 @@ describe('posts in the tabs of a browser [slow]', () => {
 
   it('takes over the sending for its own post, without waiting for a stuck tab', async () => {
     const stuck = await open()
-    await stuck.evaluate(() => page.connect('ws://127.0.0.1:1')) // It answers the other tab, but can't send.
+    await stuck.evaluate(() => page.connect('ws://127.0.0.1:1', 66)) // It answers the other tab, but can't send.
     await post(stuck, 'a')
     const working = await open()
     await connect(working)
@@ -236,12 +241,20 @@ describe('posts in the tabs of a browser [slow]', () => {
     await shows(working, ['a', 'b'])
   })
 
-  for (const logOut of ['deletePendingPosts', 'deleteStorage'] as const) {
-    it(`forgets the posts of all tabs after ${logOut}`, async () => {
+  for (const [account, logOut] of [
+    ['author', 'deletePendingPosts(storage)'],
+    ['author', 'deletePendingPosts(storage, { account })'],
+    ['author', 'deleteStorage(storage)'],
+    [null, 'deletePendingPosts(storage)'],
+    [null, 'deletePendingPosts(storage, { account })'],
+    [null, 'deleteStorage(storage)']
+  ] as const) {
+    it(`forgets the posts of all tabs after ${logOut}, with the account ${account}`, async () => {
+      book = { ...book, account }
       const [first, second] = [await open(), await open()]
       await post(first, 'private')
       await shows(second, [], ['private waiting'])
-      await second.evaluate(`page.${logOut}('${book.storage}')`)
+      await second.evaluate(`(({ storage, account }) => page.${logOut})(${JSON.stringify(book)})`)
       for (const tab of [first, second]) await shows(tab, [], [], ['private'])
       expect(await hasSaved(first, book.topic)).to.equal(false)
       await post(first, 'next')
@@ -268,8 +281,96 @@ describe('posts in the tabs of a browser [slow]', () => {
     const tab = await open()
     await connect(tab)
     await post(tab, 'hello')
+    await shows(tab, [], ['hello stored'])
+    expect(await countStored()).to.equal(1)
+  })
+
+  it('keeps a post that is stored while its author is in another room', async () => {
+    const tab = await open()
+    await connect(tab)
+    await post(tab, 'first')
+    await shows(tab, ['first'])
+    onPush = () => tab.evaluate(() => page.leave())
+    await post(tab, 'second')
+    await waitFor('its confirmation', async () => !(await hasSaved(tab, book.topic)))
+    const back = await tab.evaluate(() => (page.logIn('author'), page.shown))
+    expect(back.pending).to.deep.equal(['second stored'])
+    await shows(tab, ['first', 'second'], [], ['first']) // An inline codec gets a new feed.
+  })
+
+  it('sends a saved post after a reload without a subscriber', async () => {
+    const tab = await open()
+    expect(await post(tab, 'hello')).to.equal('waiting')
+    await tab.goto(served.url)
+    await tab.evaluate((args) => page.createSilentPoster(...args), [address, book] as const)
     await waitFor('the post is stored', countStored)
-    await shows(tab, [], [], ['hello'])
+  })
+
+  it("doesn't show, send or delete the posts of another account", async () => {
+    const tab = await open()
+    await post(tab, 'private')
+    for (const account of ['next', null]) {
+      book = { ...book, account }
+      await connect(await open(tab))
+      await post(tab, `by ${account}`)
+      await shows(tab, account ? ['by next'] : ['by next', 'by null'])
+      await tab.evaluate((args) => page.deletePendingPosts(...args), [
+        `${book.storage}`,
+        { account }
+      ] as const)
+    }
+    await tab.evaluate(() => page.logIn('author'))
+    await shows(tab, ['by next', 'by null', 'private'])
+  })
+
+  it('holds a post for its first account, or for the last one, but not for the next', async () => {
+    book = { ...book, account: undefined }
+    const tab = await open()
+    await connect(tab)
+    const postBefore = (account: string) =>
+      tab.evaluate((next) => {
+        page.logIn(undefined)
+        const posting = page.poster.post(`before ${next}`)
+        const { pending } = page.shown
+        page.logIn(next)
+        return posting.then((status) => [pending, status === 'failed'])
+      }, account)
+    for (const account of ['author', 'author', 'next']) {
+      expect(await postBefore(account)).to.deep.equal([[], account === 'next'])
+      await waitFor('the sending', async () => !(await hasSaved(tab, book.topic)))
+    }
+    expect(await countStored()).to.equal(2)
+  })
+
+  it('waits while its storage is named after a missing value', async () => {
+    book = { ...book, storage: 'book undefined', account: null }
+    const tab = await open()
+    expect(await tab.evaluate(() => page.poster.error?.message)).to.include('"undefined"')
+    expect(await hasSaved(tab, 'undefined')).to.equal(false)
+  })
+
+  it('keeps the post of another cluster to itself, and lets each tab send to its own', async () => {
+    const [away, here] = [await open(), await open()]
+    await away.evaluate(() => page.connect('ws://127.0.0.1:1', 67))
+    await post(away, 'away')
+    await connect(here)
+    await post(here, 'here')
+    await shows(here, ['here'], [], ['away'])
+    await away.close()
+    await connect(await open(here))
+    await post(here, 'again')
+    await shows(here, ['here', 'again'], [], ['away'])
+  })
+
+  it('sends a post for unknown nodes elsewhere only if the user retries it', async () => {
+    const tab = await open()
+    await tab.evaluate(() => page.connect('ws://127.0.0.1:1'))
+    await post(tab, 'stray')
+    await connect(await open(tab))
+    await post(tab, 'next')
+    await shows(tab, ['next'], ['stray failed ERR_NOT_STORED'])
+    await tab.evaluate(() => page.poster.pending[0]?.retry())
+    await shows(tab, ['next', 'stray'])
   })
 
   it("without a storage, keeps a post until the light node arrives, but not for the next user's", async () => {

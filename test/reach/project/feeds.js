@@ -20,7 +20,7 @@ globalThis.runInSvelte = (serviceNode, name) =>
     return () => unmount(app)
   })
 
-/** Pages back, posts, and unmounts. Returns the text of that post. */
+/** Pages back, discards a failed post, retries another one, and unmounts. Returns the text of that post. */
 async function useFeed(serviceNode, name, show) {
   const node = await createLightNode({ serviceNodes: [serviceNode] })
   const [contentTopic, codec] = [`/reach/1/${name}/plain`, text()]
@@ -29,14 +29,21 @@ async function useFeed(serviceNode, name, show) {
   const say = (data) => lightPush.push({ contentTopic, data }, { codec, confirm: 'stored' })
   for (const data of ['a', 'b', 'c']) await say(data)
 
-  const feed = createFeed(store, { contentTopics: [contentTopic] }, { codec, pageSize: 1 })
+  let isBroken = true
+  const encode = (data) => codec.encode(isBroken ? undefined : data)
+  const options = { codec: { ...codec, encode }, pageSize: 1 }
+  const feed = createFeed(store, { contentTopics: [contentTopic] }, options)
   const hide = show({ feed, poster: createPoster(feed, { storage: name, account: null }) })
   await shows('c')
   document.querySelector('button').click()
   await shows('b,c')
-  const input = Object.assign(document.querySelector('input'), { value: name })
-  input.dispatchEvent(new Event('input', { bubbles: true }))
-  input.form.requestSubmit()
+  await post('never')
+  await shows('b,c,never (failed) Retry Discard')
+  click('Discard')
+  await post(name)
+  await shows(`b,c,${name} (failed) Retry Discard`)
+  isBroken = false
+  click('Retry')
   await new Promise(queueMicrotask)
   await shows(`b,c,${name} (sending)`)
   const shown = await shows(`b,c,${name}`)
@@ -46,8 +53,21 @@ async function useFeed(serviceNode, name, show) {
   return feed.getState().hasOlder ? shown.at(-1) : 'the component is still subscribed'
 }
 
+async function post(value) {
+  const input = Object.assign(document.querySelector('input'), { value })
+  input.dispatchEvent(new Event('input', { bubbles: true }))
+  input.form.requestSubmit()
+  await new Promise(queueMicrotask)
+}
+
+function click(label) {
+  const buttons = [...document.querySelectorAll('button')]
+  buttons.find(({ textContent }) => textContent === label).click()
+}
+
 async function shows(expected) {
-  const read = () => [...document.querySelectorAll('p')].map(({ textContent }) => textContent)
+  const toWords = ({ textContent }) => textContent.match(/[^\sA-Z]+|[A-Z][a-z]+/g).join(' ')
+  const read = () => [...document.querySelectorAll('p')].map(toWords)
   for (let polls = 0; read().join() !== expected; polls++) {
     if (polls === 3_000) throw new Error(`the page shows '${read()}' instead of '${expected}'`)
     await new Promise((resolve) => setTimeout(resolve, 50))
