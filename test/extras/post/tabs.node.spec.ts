@@ -376,10 +376,10 @@ describe('posts in the tabs of a browser [slow]', () => {
   it("without a storage, keeps a post until the light node arrives, but not for the next user's", async () => {
     book = { ...book, storage: false }
     const tab = await open()
-    await post(tab, 'early')
+    const early = post(tab, 'early')
     await shows(tab, [], ['early waiting'])
     await connect(tab)
-    await post(tab, 'junk')
+    expect([await early, await post(tab, 'junk')]).to.deep.equal(['stored', 'failed'])
     await shows(tab, ['early'], ['junk failed ERR_REFUSED'])
     expect(await hasSaved(tab, book.topic)).to.equal(false)
     await connect(tab)
