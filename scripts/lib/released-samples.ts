@@ -18,6 +18,11 @@ const UPGRADES = [
     step: 'Add `account` to the options of `createPoster` and `usePost`',
     samples: ['docs/feed.md:85', 'docs/feed.md:151'],
     edit: (code: string) => code.replace(/storage: '[\w-]+'/, '$&, account: null')
+  },
+  {
+    step: 'If you change a result or extend its type, use `PushDetails` instead.',
+    samples: ['docs/reference/limits.md:45'],
+    edit: (code: string) => code.replace('let result', "$&: import('waku-light').PushDetails")
   }
 ]
 

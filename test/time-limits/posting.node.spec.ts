@@ -259,7 +259,7 @@ describe('a poster, in a simulation', () => {
 
   it('drops a stored post that its own feed cannot decode', async () => {
     const decode = () => Promise.reject(new Error('for somebody else'))
-    const { node, room, pass } = await start({ codec: { ...text(), decode } as Codec<unknown> })
+    const { node, room, pass } = await start({ codec: { ...text(), decode } })
     await room.write('a')
     expect(room.statuses()).to.deep.equal(['sending'])
     await pass(3_000)

@@ -120,7 +120,7 @@ describe('a push from a device whose clock is a minute ahead, in a simulation', 
     const results = await world.waitFor(Promise.all(burst), 60_000)
     const times = results.map(({ status, timestamp }) => (status === 'published' ? timestamp : 0n))
     expect(times)
-      .to.deep.equal(times.toSorted((a, b) => Number(a! - b!)))
+      .to.deep.equal(times.toSorted((a, b) => Number(a - b)))
       .and.not.include(0n)
     expect(countStored()).to.equal(30)
   })

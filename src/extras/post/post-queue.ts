@@ -63,7 +63,8 @@ export class PostQueue {
 
   /** Fails the posts of a closed light node. A named storage keeps them for the next one. */
   get #closedError(): Error | undefined {
-    return this.owner.storage === false ? this.sender.peers?.closing.reason : undefined
+    const closing = this.owner.storage === false ? this.sender.peers?.closing : undefined
+    return closing?.reason as Error | undefined
   }
 
   onChange(listener: () => void): () => void {
@@ -228,8 +229,8 @@ export class PostQueue {
   }
 
   /** If the change fails, the post stays as it is. */
-  #change(change: (outbox: DurableOutbox) => unknown): Promise<unknown> | undefined {
-    return this.#opening?.then(change).catch(() => {})
+  #change(change: (outbox: DurableOutbox) => unknown): void {
+    this.#opening?.then(change).catch(() => {})
   }
 
   /** Saves the cluster of a post that has none, once that is known. The outbox then sends it. */
@@ -238,9 +239,10 @@ export class PostQueue {
     const clusterId = isDue ? this.sender.findCluster(post) : undefined
     if (clusterId !== undefined) {
       post.isAssigning = true
-      this.#assigning = this.#change((outbox) =>
-        outbox.amend(post.key, { clusterId }).finally(() => (post.isAssigning = false))
-      )
+      this.#assigning = this.#opening
+        ?.then((outbox) => outbox.amend(post.key, { clusterId }))
+        .catch(() => {}) // The next change tries again.
+        .finally(() => (post.isAssigning = false))
     }
   }
 
