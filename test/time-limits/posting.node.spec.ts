@@ -509,6 +509,15 @@ describe('a poster, in a simulation', () => {
     })
   }
 
+  it("doesn't send a post through an earlier light node while its own is offline", async () => {
+    const { world, pass, stored } = await start({ storage: 'own node' })
+    const later = setting.keep(await world.createNode({ serviceNodes: [] }))
+    const room = visit(later, { storage: 'own node' })
+    await room.write('a')
+    await pass(120_000)
+    expect([room.statuses(), stored()]).to.deep.equal([['waiting'], []])
+  })
+
   it('waits no longer than 30 s for a codec, if it turns out that nothing is saved', async () => {
     const { node } = await start()
     const codec = { ...text(), encode: () => new Promise<never>(() => {}) }

@@ -1,9 +1,10 @@
-import { after, monotonicNow } from '../../base/lib/async/clock.ts'
+import { after } from '../../base/lib/async/clock.ts'
 import { type Changing, holdsWithin, until } from '../../base/lib/async/deadline.ts'
 import { whenReady, withCatch } from '../../base/lib/async/when-ready.ts'
 import { Listeners, reportAsync } from '../../base/lib/listeners.ts'
 import { toError } from '../../base/lib/to-error.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { ClosedError, hasErrorCode } from '../../errors.ts'
 import { onDeletion } from '../lib/deletion-notice.ts'
 import { openChannel } from '../lib/open-channel.ts'
@@ -30,8 +31,8 @@ export class PostQueue {
   /** Why posts are only kept in memory. */
   error: Error | undefined
   readonly #changes = new Listeners<void>()
-  /** The posts that a call of `post` is waiting for, unless their author has left since. */
-  readonly #awaited = new Set<Post>()
+  /** The unstored posts of the last {@link MAX_WAIT_MS}, unless their author has left since. */
+  readonly #recent = new Set<Post>()
   /** The posts that the outbox has or is about to get, by key. */
   readonly #saved = new Map<string, Post>()
   #cleared = new AbortController()
@@ -52,9 +53,9 @@ export class PostQueue {
     return this.#cleared.signal
   }
 
-  /** True while a poster has a subscriber, or a call of `post` is waiting. */
+  /** True while a poster has a subscriber, or is sending a recent post. */
   get isInUse(): boolean {
-    return this.#changes.size + this.#awaited.size > 0
+    return this.#changes.size + this.#recent.size > 0
   }
 
   get #isDurable(): boolean {
@@ -67,11 +68,15 @@ export class PostQueue {
     return closing?.reason as Error | undefined
   }
 
+  hasPostFrom(peers: ServicePeers): boolean {
+    return [...this.#saved.values()].some(({ home, error }) => home?.peers === peers && !error)
+  }
+
   onChange(listener: () => void): () => void {
     const remove = this.#changes.add(listener)
     return () => {
       remove()
-      this.#awaited.clear()
+      this.#recent.clear()
       this.sender.reroute()
     }
   }
@@ -84,19 +89,15 @@ export class PostQueue {
 
   /** Adds a new post. Resolves once closing the light node can no longer lose it, or waiting is no use. */
   async submit(post: Post): Promise<void> {
-    const endMs = monotonicNow() + MAX_WAIT_MS
-    this.#awaited.add(post)
+    const hasEnded = (): boolean => Boolean(post.anchor ?? post.error ?? post.isGone)
+    const closing = this.owner.storage === false ? undefined : post.home?.peers?.closing
+    this.#recent.add(post)
     const adding = this.#add(post)
+    const ending = holdsWithin(changesOf(post), hasEnded, MAX_WAIT_MS, closing)
+      .catch(() => {}) // The post waits for the next light node.
+      .finally(() => this.#recent.delete(post) && this.sender.reroute())
     await (this.#isDurable && this.open().catch(() => {})) // It shows whether the storage works.
-    await (this.#isDurable && adding)
-    if (!this.#isDurable) {
-      const hasEnded = (): boolean => Boolean(post.anchor ?? post.error ?? post.isGone)
-      const closing = this.owner.storage === false ? undefined : post.home?.peers?.closing
-      const leftMs = Math.max(1, endMs - monotonicNow())
-      await holdsWithin(changesOf(post), hasEnded, leftMs, closing).catch(() => {}) // It waits for the next light node.
-    }
-    this.#awaited.delete(post)
-    this.sender.reroute()
+    await (this.#isDurable ? adding : ending)
   }
 
   /** Encodes and saves a new post, or one for which that has failed. Never rejects. */

@@ -34,6 +34,8 @@ interface Route {
 interface SenderOwner {
   /** True while the account is still here, so that it keeps a light node that it shares. */
   readonly isInUse: boolean
+  /** Whether a post that was written with a light node is yet to be stored. */
+  hasPostFrom(peers: ServicePeers): boolean
   /** Called when a light node has come, has learnt its cluster, or is gone. */
   update(): void
 }
@@ -47,7 +49,7 @@ export function hasAddress(node: ServicePeers, addresses: readonly string[]): bo
   return listAddresses(node).some((address) => addresses.includes(address))
 }
 
-/** Lets an outbox send to each cluster through one light node: the latest one that is connected. */
+/** Lets an outbox send to each cluster through one light node: the latest, or an earlier one that can send its own posts while that is offline. */
 export class PostSender {
   readonly createWrittenAt: () => bigint = distinctTimes(
     () => this.#last?.pusher.nodeClock.now() ?? wallNow()
@@ -117,7 +119,9 @@ export class PostSender {
       const { clusterId, isConnected } = peers
       if (clusterId !== undefined && !this.isWithheld(peers)) {
         const other = chosen.get(clusterId)
-        chosen.set(clusterId, other?.peers.isConnected && !isConnected ? other : link)
+        const isBetter =
+          !isConnected && other?.peers.isConnected && this.#owner.hasPostFrom(other.peers)
+        chosen.set(clusterId, isBetter ? other : link)
       }
     }
     const clusters = new Set([...this.#routes.keys(), ...chosen.keys()])

@@ -4,15 +4,18 @@ export class ListEnd {
   element: Element | null = null
   /** Where that was in the content of each of its ancestors. */
   readonly #offsets = new Map<Element, number>()
-  /** Whether most of its parent's elements came after it. */
+  /** Whether most of the list's elements came after it. */
   #wasFirst = false
 
-  locate(element: Element): void {
+  locate(element: Element, rowCount: number): void {
     this.#offsets.clear()
     for (let box = element.parentElement; box !== null; box = box.parentElement) {
       this.#offsets.set(box, offsetIn(box, element))
     }
-    const all = [...(element.parentElement?.querySelectorAll('*') ?? [])]
+    const list = [...this.#offsets.keys()].find(
+      (box) => box.querySelectorAll('*').length >= rowCount
+    )
+    const all = [...(list?.querySelectorAll('*') ?? [])]
     this.#wasFirst = 2 * all.indexOf(element) < all.length - 1
   }
 

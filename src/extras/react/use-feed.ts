@@ -1,11 +1,11 @@
-import { useEffect, useMemo, useState, useSyncExternalStore } from 'react'
+import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 import { every, wallNow } from '../../base/lib/async/clock.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
 import type { StoreCriteria } from '../../store/model/criteria.ts'
 import { createFeedSource, type UseFeedOptions, type UseFeedResult } from './feed-source.ts'
-import { type NodeOutcome, useNode } from './use-node.ts'
+import { findPending, type NodeOutcome, useNode } from './use-node.ts'
 import { useOlderRef } from './use-older-ref.ts'
 
 /** On a busy page, a dragged slider causes misses too. So the hook stops asking early, but fails late. */
@@ -69,7 +69,9 @@ export function useFeed<T, Input = T>(
     }
   })
   const olderRef = useOlderRef(state)
-  return useMemo(() => Object.freeze({ ...state, olderRef }), [state])
+  const nextNode = useRef<ReturnType<typeof findPending>>(undefined)
+  nextNode.current = outcome.node && findPending(node) // It may be new in each render, and the result must not be.
+  return useMemo(() => Object.freeze({ ...state, olderRef, nextNode }), [state])
 }
 
 /**

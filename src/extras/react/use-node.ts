@@ -60,6 +60,13 @@ export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome 
   return known ?? (last.node?.state.status === 'closed' ? NO_OUTCOME : last)
 }
 
+/** Returns a promise that {@link useNode} is still waiting for. */
+export function findPending(
+  given: MaybeNode | PromiseLike<MaybeNode>
+): PromiseLike<MaybeNode> | undefined {
+  return isPromise(given) && !OUTCOMES.has(given) ? given : undefined
+}
+
 /** Compares errors by their message, because an async function throws a new one on each call. */
 function isSame(a: NodeOutcome, b: NodeOutcome): boolean {
   return a.node === b.node && a.error?.message === b.error?.message

@@ -27,7 +27,7 @@ export function useOlderRef(
     }
     // A new observer reports at once, so pages are loaded until the element is out of view.
     const observer = new IntersectionObserver((all) => {
-      end.locate(element)
+      end.locate(element, messages.length)
       if (all.at(-1)?.isIntersecting) {
         reportAsync(loadOlder)
       }

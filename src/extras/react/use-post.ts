@@ -1,4 +1,5 @@
 import { useEffect, useMemo, useState, useSyncExternalStore } from 'react'
+import type { FeedOrigin } from '../../store/feed/types.ts'
 import { toKey, toOwner } from '../post/owner.ts'
 import { findOrigin, NOTHING_PENDING, PendingList } from '../post/pending-list.ts'
 import { PosterMemory } from '../post/poster-memory.ts'
@@ -30,9 +31,9 @@ export function usePost<T, Input = T>(
   feed: UseFeedResult<T, Input>,
   options: PosterOptions<undefined>
 ): UsePostResult<T, Input> {
-  const origin = findOrigin(feed)
   const [memory] = useState(() => new PosterMemory())
   const owner = toOwner(options)
+  const origin = useOwnOrigin(feed, toKey(owner))
   const list = useMemo(
     () =>
       owner instanceof Error
@@ -47,4 +48,24 @@ export function usePost<T, Input = T>(
   )
   useEffect(list.confirm)
   return useMemo(() => Object.freeze({ ...state, post: list.post }), [state, list])
+}
+
+/** Returns the origin of a feed, but without a light node that is left over from the previous user and may have their login. */
+function useOwnOrigin(feed: UseFeedResult<unknown, unknown>, ownerKey: string): FeedOrigin {
+  const origin = findOrigin(feed)
+  const peers = origin.store?.servicePeers
+  const next = feed.nextNode?.current
+  const login = useMemo(() => ({ peers, next }), [ownerKey])
+  const [confirmed, setConfirmed] = useState<object>()
+  useEffect(() => {
+    login.next?.then(
+      (node) => node?.servicePeers === login.peers && setConfirmed(login),
+      () => {} // `useFeed` reports it.
+    )
+  }, [login])
+  const isLeftOver = Boolean(next && login.next) && peers === login.peers && confirmed !== login
+  return useMemo(
+    () => (isLeftOver ? { ...origin, store: undefined } : origin),
+    [origin, isLeftOver]
+  )
 }

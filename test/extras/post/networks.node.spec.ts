@@ -46,7 +46,7 @@ describe('posters on two networks', () => {
           inside = await visit(closed.address, name)
         }
         await closed.start()
-        await inside.node.dial(closed.address)
+        await waitFor('a connection', () => inside.node.dial(closed.address).catch(() => false))
         await Promise.all([...posting, inside.poster.post('three')])
         await waitFor('all posts', async () => (await inside.read()).length === 3)
         expect(await inside.read()).to.deep.equal(['one', 'two', 'three'])

@@ -30,7 +30,7 @@ let root: ReturnType<typeof createRoot> | undefined
 let latest: Book
 let lightNode: LightNode | undefined
 
-function Guestbook(props: Book & { node: LightNode | undefined }) {
+function Guestbook(props: Book & { node: LightNode | Promise<LightNode> | undefined }) {
   const { node, topic, storage, account, isEncrypted, keyByte = 1, around } = props
   const codec = isEncrypted ? encrypted(text(), { key: new Uint8Array(32).fill(keyByte) }) : text()
   const feed = useFeed(node, { contentTopics: [topic] }, { codec, around })
@@ -52,7 +52,7 @@ function Guestbook(props: Book & { node: LightNode | undefined }) {
 }
 
 /** Renders the guestbook without a light node. */
-export function show(book: Book, node?: LightNode): void {
+export function show(book: Book, node?: LightNode | Promise<LightNode>): void {
   latest = book
   root ??= createRoot(document.createElement('div'))
   root.render(createElement(StrictMode, null, createElement(Guestbook, { ...book, node })))
@@ -76,21 +76,30 @@ export function logIn(account: Book['account']): void {
   flushSync(() => show({ ...latest, account }, lightNode))
 }
 
+/** Changes the user, and passes a promise of a light node. Returns a function that resolves it, by default with the previous one. */
+export function logInSlowly(account: string): (address?: string) => Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<LightNode>()
+  flushSync(() => show({ ...latest, account }, promise))
+  return async (address) =>
+    resolve((lightNode = address ? await createLightNode({ serviceNodes: [address] }) : lightNode!))
+}
+
 /** Unmounts the guestbook. */
 export function leave(): void {
   flushSync(() => root?.render(null))
 }
 
-/** Creates a poster that nobody subscribes to. */
-export async function createSilentPoster(
+/** Creates a poster that nobody subscribes to, and then one for each further account, which posts its name. */
+export async function createSilentPosters(
   address: string,
-  { topic, storage, account = null }: Book
+  book: Book,
+  others: readonly string[] = []
 ) {
+  const { topic, storage, account = null } = book
   const store = new StoreClient(await createLightNode({ serviceNodes: [address] }))
-  createPoster(createFeed(store, { contentTopics: [topic] }, { codec: text() }), {
-    storage,
-    account
-  })
+  const feed = createFeed(store, { contentTopics: [topic] }, { codec: text() })
+  createPoster(feed, { storage, account })
+  for (const other of others) await createPoster(feed, { storage, account: other }).post(other)
 }
 
 /** Returns all that the databases hold, as text. */

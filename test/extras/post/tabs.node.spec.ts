@@ -302,7 +302,7 @@ describe('posts in the tabs of a browser [slow]', () => {
     const tab = await open()
     expect(await post(tab, 'hello')).to.equal('waiting')
     await tab.goto(served.url)
-    await tab.evaluate((args) => page.createSilentPoster(...args), [address, book] as const)
+    await tab.evaluate((args) => page.createSilentPosters(...args), [address, book] as const)
     await waitFor('the post is stored', countStored)
   })
 
@@ -321,6 +321,27 @@ describe('posts in the tabs of a browser [slow]', () => {
     }
     await tab.evaluate(() => page.logIn('author'))
     await shows(tab, ['by next', 'by null', 'private'])
+  })
+
+  for (const isSame of [false, true]) {
+    it(`sends a new account's posts only once its promise gives ${isSame ? 'the same' : 'another'} light node`, async () => {
+      const tab = await open()
+      await tab.evaluate((given) => page.logInSlowly('first')(given), address)
+      await post(tab, 'first')
+      await shows(tab, ['first'])
+      const finish = await tab.evaluateHandle(() => page.logInSlowly('second'))
+      expect(await post(tab, 'second')).to.equal('waiting')
+      await shows(tab, ['first'], ['second waiting'])
+      await finish.evaluate((call, given) => call(given), isSame ? undefined : address)
+      await shows(tab, ['first', 'second'], [], ['first']) // Another light node gets a new feed.
+    })
+  }
+
+  it('sends for two accounts that post in turn through one light node', async () => {
+    const tab = await open()
+    const args = [address, book, ['one', 'two']] as const
+    await tab.evaluate((given) => page.createSilentPosters(...given), args)
+    await waitFor('both posts', async () => (await countStored()) === 2)
   })
 
   it('holds a post for its first account, or for the last one, but not for the next', async () => {
