@@ -413,6 +413,20 @@ describe('a poster, in a simulation', () => {
     expect([room.listed(), visit(node).statuses()]).to.deep.equal([['a'], []])
   })
 
+  it('works out the status of each post a few times, however many are pending', async () => {
+    const { world, node, room, pass } = await start()
+    FAULTS.down(world, 0, 600_000)
+    await pass(1_000)
+    let reads = 0
+    Object.defineProperty(node.servicePeers, 'isConnected', { get: () => ++reads < 0 })
+    await room.leave() // Its check reads all posts after each change.
+    const leave = room.subscribe(() => {})
+    for (let count = 0; count < 300; count++) await room.write('a')
+    leave()
+    expect(room.pending()).to.have.length(300)
+    expect(reads).to.be.below(300 * 30)
+  })
+
   it('writes nothing when its state is read', async () => {
     const { world, node, room, pass } = await postUnconfirmed(60_000)
     await room.leave()
