@@ -248,9 +248,10 @@ describe('a poster, in a simulation', () => {
   })
 
   it('drops such a reply once it is removed, but not while a node that may have it is down', async () => {
-    const { world, room, pass } = await replyToOldPost(2)
+    const { world, node, room, pass } = await replyToOldPost(2)
     FAULTS.down(world, 1, 100_000)
     world.network.archive.remove('new')
+    visit(node, { around: new Date(0), pageSize: 5 }) // It asks before its feed knows of the outage.
     await pass(100_000)
     expect(room.statuses()).to.deep.equal(['stored'])
     await pass(180_000)
