@@ -65,7 +65,6 @@ exports.PARTS = [
       'input',
       'light-push',
       'migrate-entry',
-      'networks',
       'no-locks',
       'outbox',
       'repeated-pushes',
