@@ -1,4 +1,4 @@
-import { isRetryable, type OutboxEntry } from './entry.ts'
+import { isRetryable, type OutboxEntry, type Relation } from './entry.ts'
 import { toUnrelayed } from './push-entry.ts'
 import { changeEntry } from './session.ts'
 import type { OutboxStorage } from './storage.ts'
@@ -32,8 +32,13 @@ export function toCancelled(entry: OutboxEntry, dropContent: boolean, nowMs: num
   })
 }
 
-/** What any tab may add to an entry. */
-export type Amendment = Pick<OutboxEntry, 'relation' | 'heldBy' | 'clusterId' | 'addresses'>
+/** What any tab may add to an entry. The published type of {@link OutboxEntry} lacks these fields, so they can't be picked. */
+export interface Amendment {
+  readonly relation?: Relation | undefined
+  readonly heldBy?: string | undefined
+  readonly clusterId?: number | undefined
+  readonly addresses?: readonly string[] | undefined
+}
 
 /** Changes an entry in the storage, whatever its state, unless it has a cluster. Returns the new entry, or undefined if there is none. */
 export async function amendEntry(

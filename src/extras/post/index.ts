@@ -5,7 +5,7 @@
  */
 
 export { createPoster } from './create-poster.ts'
-export { deletePendingPosts } from './queues.ts'
+export { deletePendingPosts } from './delete-pending-posts.ts'
 export type {
   DeletePostsOptions,
   PendingPost,

@@ -1,17 +1,9 @@
 // The queues of this tab. Each storage has one for each account, and so has each light node for the posts that aren't saved.
 
-import { assertKnownKeys, assertText } from '../../base/lib/checks.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
-import { hasErrorCode } from '../../errors.ts'
 import type { ClientReader } from '../../store/store-client.ts'
-import { deleteDatabase } from '../lib/database.ts'
-import { announceDeletion } from '../lib/deletion-notice.ts'
-import { toPostsDatabases } from '../lib/storage-names.ts'
-import { forgetEntries } from '../outbox/indexed-db-storage.ts'
-import { type Owner, toAccount } from './owner.ts'
+import type { Owner } from './owner.ts'
 import { PostQueue } from './post-queue.ts'
-import { locatePosts } from './post-storage.ts'
-import type { DeletePostsOptions } from './types.ts'
 
 type ByAccount = Map<Owner['account'], PostQueue>
 
@@ -51,49 +43,11 @@ export function switchAccount(
   }
 }
 
-/**
- * Deletes the pending posts of a storage in all tabs, typically to log the user out. Those that
- * haven't been sent yet never will be.
- *
- * @param storage - the name that you passed to {@link createPoster} or `usePost`
- * @param options - deletes only the posts of one account. Leave it out to delete those of all
- * @throws an {@link InvalidArgumentError} if an argument is invalid
- * @throws a {@link StorageError} with the reason `blocked` if a frozen tab keeps the database open.
- * The browser deletes the database once that tab resumes or is closed.
- */
-export async function deletePendingPosts(
-  storage: string,
-  options?: DeletePostsOptions
-): Promise<void> {
-  assertText('storage', storage)
-  assertKnownKeys(options ?? {}, ['account'])
-  const account = options && toAccount(options.account)
-  if (account instanceof Error) {
-    throw account
-  }
-  BY_STORAGE.get(storage)?.forEach((queue, id) => {
+/** Forgets the posts of one account of a storage, or those of all. */
+export function clearQueues(storage: string, account: Owner['account'] | undefined): void {
+  for (const [id, queue] of BY_STORAGE.get(storage) ?? []) {
     if (account === undefined || account === id) {
       queue.clear()
     }
-  })
-  try {
-    if (account === undefined) {
-      await Promise.all(toPostsDatabases(storage).map(deleteInAllTabs))
-    } else if (account === null) {
-      await deleteInAllTabs(locatePosts(storage, account).database)
-    } else {
-      const { database, scope } = locatePosts(storage, account)
-      announceDeletion(scope)
-      await forgetEntries(database, (entry) => entry.account === account)
-    }
-  } catch (error) {
-    if (!hasErrorCode(error, 'ERR_STORAGE') || error.reason !== 'unavailable') {
-      throw error
-    }
   }
-}
-
-async function deleteInAllTabs(database: string): Promise<void> {
-  announceDeletion(database)
-  await deleteDatabase(database)
 }
