@@ -14,6 +14,9 @@ import { FilterClient } from 'waku-light/filter'
 import type { LightNode } from 'waku-light/node'
 import { createPoster, deletePendingPosts } from 'waku-light/post'
 import { z } from 'zod'
+import { PendingList } from '../../src/extras/post/pending-list.ts'
+import { PosterMemory } from '../../src/extras/post/poster-memory.ts'
+import { WaitingList } from '../../src/extras/post/waiting-list.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
 import { Random } from './random.ts'
@@ -256,6 +259,38 @@ describe('a poster, in a simulation', () => {
     expect(room.statuses()).to.deep.equal(['stored'])
     await pass(180_000)
     expect(room.statuses()).to.deep.equal([])
+  })
+
+  it('asks less and less often whether such a reply was removed', async () => {
+    const { room, pass } = await replyToOldPost()
+    const store = room.feed.internals().store!
+    const { has } = store
+    let lookups = 0
+    Object.assign(store, {
+      has: (...args: Parameters<typeof has>) => (lookups++, has.apply(store, args))
+    })
+    await pass(600_000)
+    expect([room.statuses(), lookups]).to.deep.equal([['stored'], 4])
+  })
+
+  it("keeps a hook's post as failed if the account comes after 30 s", async () => {
+    const { world, room, pass, stored } = await start()
+    const [origin, memory] = [room.feed.internals(), new PosterMemory()]
+    const waiting = new WaitingList(
+      origin,
+      { storage: 'late', account: undefined },
+      new Error(),
+      memory
+    )
+    expect(await world.waitFor(waiting.post('a'), 31_000)).to.equal('failed')
+    const list = new PendingList(origin, { storage: 'late', account: 'author' }, memory)
+    const leave = list.watch(() => {})
+    await pass(5_000)
+    const { pending } = list.select(room.feed.getState())
+    expect([pending.map(({ status }) => status), stored()]).to.deep.equal([['failed'], []])
+    pending[0]!.retry()
+    await pass(5_000).finally(leave)
+    expect(stored()).to.deep.equal(['a'])
   })
 
   it('drops a stored post that its own feed cannot decode', async () => {

@@ -6,12 +6,12 @@ import type { Post } from './post.ts'
 
 const TIMEOUT_MS = 15_000
 
-/** Returns the stored posts that the nodes no longer have. It finds none while a listed node is failing, since that may have them. */
+/** Returns the stored posts that the nodes no longer have, or undefined if a listed node that may have them is failing. */
 export async function findRemoved(
   store: ClientReader,
   posts: readonly Post[],
   signal: AbortSignal
-): Promise<Post[]> {
+): Promise<Post[] | undefined> {
   const options = { pushedTo: [], spreadTo: [], isThorough: true, defaultTimeoutMs: TIMEOUT_MS }
   const removed: Post[] = []
   const known = posts.filter(({ entry }) => entry?.state === 'stored')
@@ -25,5 +25,5 @@ export async function findRemoved(
   const isMissing = store.servicePeers
     .candidates([STORE_QUERY_3_PROTOCOL])
     .some((peer) => peer.listIndex !== undefined && peer.isFailing && !peer.lacksService)
-  return isMissing ? [] : removed
+  return isMissing && removed.length > 0 ? undefined : removed
 }

@@ -1,5 +1,6 @@
-import { holdsWithin } from '../../base/lib/async/deadline.ts'
+import { type Changing, holdsWithin, until } from '../../base/lib/async/deadline.ts'
 import { warnOnce } from '../../base/lib/input.ts'
+import { reportAsync } from '../../base/lib/listeners.ts'
 import type { FeedOrigin } from '../../store/feed/types.ts'
 import { type Owner, toKey } from './owner.ts'
 import { NOTHING_PENDING, PendingList } from './pending-list.ts'
@@ -30,20 +31,30 @@ export class WaitingList<T> {
     this.#state = isLoading ? NOTHING_PENDING : Object.freeze({ ...NOTHING_PENDING, error })
   }
 
-  /** Waits for the hook's first user, or for the last one to return. Anybody else can't be the author. */
+  /** Waits for the account. If that takes long, somebody else may have logged in, so the post then needs a retry. */
   readonly post = async (data: unknown, options?: PostOptions): Promise<PostStatus> => {
     const memory = this.#memory
-    const changing = { onChange: (listener: () => void) => memory.logins.add(listener) }
-    await holdsWithin(changing, () => memory.login !== undefined, MAX_WAIT_MS)
-    const { owner, store } = memory.login ?? {}
-    if (owner === undefined || toKey(owner) !== toKey(this.#lastOwner ?? owner)) {
-      warnOnce("usePost has dropped a post, because it didn't get the account of its author")
-      return 'failed'
+    const logins: Changing = { onChange: (listener) => memory.logins.add(listener) }
+    const isLoggedIn = (): boolean => memory.login !== undefined
+    if (await holdsWithin(logins, isLoggedIn, MAX_WAIT_MS)) {
+      return (await this.#findAuthor()?.post(data, options)) ?? 'failed'
     }
-    const own = this.#origin.store
-    const origin =
-      own?.servicePeers.closing.aborted === false ? this.#origin : { ...this.#origin, store }
-    return await new PendingList(origin, owner, memory).post(data, options)
+    reportAsync(async () => {
+      await until(logins, isLoggedIn, undefined)
+      this.#findAuthor()?.addFailed(data, options, 'it was written while nobody was logged in')
+    })
+    return 'failed'
+  }
+
+  /** Returns the list of the hook's user, unless that has replaced another one, who may be the author. */
+  #findAuthor(): PendingList<T> | undefined {
+    const { owner, store } = this.#memory.login ?? {}
+    if (owner === undefined || toKey(owner) !== toKey(this.#lastOwner ?? owner)) {
+      warnOnce('usePost has dropped a post that was written between two users')
+      return undefined
+    }
+    const isOpen = this.#origin.store?.servicePeers.closing.aborted === false
+    return new PendingList(isOpen ? this.#origin : { ...this.#origin, store }, owner, this.#memory)
   }
 
   readonly watch = (): (() => void) => {
