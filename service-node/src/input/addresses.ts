@@ -69,20 +69,7 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
   return addresses
 }
 
-/** A line that starts with `#`, or a comment of JavaScript. `//ip4/…` is how users of Git Bash write a multiaddr. */
-const COMMENT = /^[ \t\ufeff]*#.*|(?<!\S)\/\/(?!(ip|dns)\w*\/).*/gm
-
-/** Splits lists of addresses. White space does not part an address from its peer id, because the key would then go unchecked. */
-export function toAddressList(parameter: string, given: string | readonly string[]): string[] {
-  const gaps = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
-  const texts = [given].flat().flatMap((value) => {
-    const text = String(value).replace(COMMENT, '')
-    return text.trim() === '' && text !== String(value) ? [] : text.replace(gaps, '')
-  })
-  return toList(parameter, texts)
-}
-
 /** @throws an {@link InvalidArgumentError} if one of the addresses is not valid */
 export function toPeerAddresses(given: readonly string[]): string[] {
-  return toAddressList('peers', given).map((text) => toPeerAddress('peers', text))
+  return toList('peers', given).map((text) => toPeerAddress('peers', text))
 }

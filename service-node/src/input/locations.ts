@@ -1,6 +1,7 @@
 // The errors in this file never quote the value, because it may contain a password or a key.
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
+import { basename, dirname } from 'node:path'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { unwrap } from 'waku-light/internal'
 import { IS_EMPTY, warnOnce } from './text.ts'
@@ -10,6 +11,9 @@ const URL_FORM = 'postgres://user:…@host:5432/name'
 /** The settings of psql or .NET, a URL of another kind, or one that has lost its start. */
 const CONNECTION_STRING =
   /(^|[\s;?&])(host|hostaddr|server|dbname|database|user|password|service)\s*=|\w\w:\/\/|^[^/\\]{2,}:.*@|^postgres(ql)?\/\//i
+
+/** systemd and Docker leave a comment in the value of an environment file. */
+const COMMENT = /\s(#|\/\/)|^#\s/
 
 /**
  * Returns a clean PostgreSQL URL, or the path of an SQLite file.
@@ -25,7 +29,7 @@ export function toDatabase(given: string, parameter = 'database'): string {
         'appears to contain /, ? or # in its password. Encode these characters as %2F, %3F and %23'
       )
     }
-    return text.replace(/^\w+/, (scheme) => scheme.toLowerCase())
+    return text.replace(/\s+#.*/s, '').replace(/^\w+/, (scheme) => scheme.toLowerCase())
   }
   if (text.startsWith('sqlite://')) {
     return toPath(parameter, text.slice('sqlite://'.length)) // as logos-delivery writes it
@@ -52,7 +56,8 @@ export function isPostgresUrl(database: string): boolean {
 /**
  * Returns a path without quotes or a line end, and with the home directory for `~`. If a file has the odd name, it stays in use.
  *
- * @throws an {@link InvalidArgumentError} if it is empty, a variable's name or the content of a file, or has an invisible character
+ * @throws an {@link InvalidArgumentError} if it is empty, a variable's name or the content of a file, or is new and has a comment or an
+ * invisible character
  */
 export function toPath(parameter: string, given: string): string {
   if (typeof given !== 'string') {
@@ -80,9 +85,13 @@ export function toPath(parameter: string, given: string): string {
   if (/\p{Cf}/u.test(path) && !existsSync(given)) {
     throw new InvalidArgumentError(parameter, 'contains an invisible character. Retype the path')
   }
-  if (path !== given && existsSync(given)) {
+  const hasComment = COMMENT.test(existsSync(dirname(path)) ? basename(path) : path)
+  if (hasComment && !existsSync(path) && !existsSync(given)) {
+    throw new InvalidArgumentError(parameter, 'ends in a comment. Put comments on a separate line')
+  }
+  if ((path !== given || hasComment) && existsSync(given)) {
     warnOnce(
-      `${parameter} refers to a file with quotes, spaces or invisible characters in its name. Consider renaming it`
+      `${parameter} refers to a file with a comment, quotes, spaces or invisible characters in its name. Consider renaming it`
     )
     return given
   }

@@ -1,8 +1,9 @@
 // A removal cannot be undone, so this guesses nothing.
 import { isUint8Array } from 'node:util/types'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { MESSAGE_HASH_BYTES, parseAnchor, toNanoseconds, unwrap } from 'waku-light/internal'
+import { MESSAGE_HASH_BYTES, parseAnchor, toNanoseconds } from 'waku-light/internal'
 import { type TimeInput, toHex } from 'waku-light/message'
+import { toEntries } from './removal-list.ts'
 
 /** Selects the messages on a content topic, across all shards. */
 export interface TopicRange {
@@ -17,7 +18,7 @@ export interface TopicRange {
  * The messages to remove: either the messages on a content topic, or individual messages. You can
  * specify a message by its `anchor` (the cursor that apps use to link to it), by a URL that
  * contains the anchor, or by its hash (as bytes or a hex string). A string can list several,
- * separated by white space or commas.
+ * separated by white space or commas. Lines that start with `#` or `//` are skipped.
  */
 export type RemoveTarget = TopicRange | string | Uint8Array | readonly (string | Uint8Array)[]
 
@@ -32,10 +33,6 @@ export type Selection =
   | { readonly hashes: ReadonlyMap<string, bigint | undefined> }
   | { readonly contentTopic: string; readonly since?: bigint; readonly until?: bigint }
 
-/** A link can have commas of its own, so one only separates after an anchor or a hash, or before one of those or another link. */
-const SEPARATOR =
-  /[\s"<>{}\\，、；]+|(?<=[\w-]{56}\W{0,3})[,;|]|[,;|](?=\W{0,3}(?:[\w-]{32}|[\w.-]{1,99}(?::\/|\.[a-z]+)\/|[/?#]))/
-const MARKDOWN_LABEL = /\[[^[\]]*\](?=\()/g
 /** A hash that is joined to another entry in any other way must not pass for a part of a link. */
 const JOINED_HASH = /(?:^\W*|[\w-]{56}[^\w=#-]{1,3})(?:0x)?[\da-f]{64}/
 const HASH = /^\W*(?:0x)?([\da-f]{64})\W*$/i
@@ -48,7 +45,7 @@ export function toSelection(target: RemoveTarget): Selection {
   if (typeof target === 'object' && target !== null && 'contentTopic' in target) {
     return toRange(target)
   }
-  const entries = [target].flat().flatMap(toEntries)
+  const entries = toEntries([target].flat())
   const hashes = new Map<string, bigint | undefined>()
   for (const [index, { value, label }] of entries.entries()) {
     const name =
@@ -93,16 +90,6 @@ function toTime(time: TimeInput | undefined, name: string): bigint | undefined {
     )
   }
   return time === undefined ? undefined : toNanoseconds(time, name)
-}
-
-/** Splits a list. Errors quote only the entries of a list, because a lone value may be a stray part of a password. */
-function toEntries(given: unknown): { value: unknown; label: string }[] {
-  const texts =
-    typeof given === 'string' ? unwrap(given).replace(MARKDOWN_LABEL, ' ').split(SEPARATOR) : []
-  const values = texts.filter((text) => /[\p{L}\d]/u.test(text))
-  return values.length > 1
-    ? values.map((value) => ({ value, label: ` (${JSON.stringify(value.slice(0, 200))})` }))
-    : [{ value: values[0] ?? given, label: '' }]
 }
 
 function toKey(value: unknown, name: string): [hash: string, timestamp?: bigint] {

@@ -16,22 +16,33 @@ export function warnOnce(text: string): void {
   }
 }
 
+/** A line that starts with `#`, or a comment of JavaScript. `//ip4/…` is how users of Git Bash write a multiaddr. */
+const COMMENT = /^[ \t\ufeff]*#.*|(?<!\S)\/\/(?!(ip|dns)\w*\/).*/gm
+
 /** A lone `#`, and the rest of its line. systemd and Docker leave such a comment in the value of an environment file. */
-const COMMENT = /(?<=^|[\s,;])#(?:[ \t].*)?$/gm
+const END_COMMENT = /(?<=[\s,;])#(?:[ \t].*)?$/gm
+
+/** White space does not part an address from its peer id, because the key would then go unchecked. */
+const PEER_ID_GAP = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
 
 /**
- * Splits values at commas, semicolons and white space, and drops the quotes and brackets of a pasted array. An empty value stays.
+ * Splits values at commas, semicolons and white space, and drops comments and the quotes and brackets of a pasted array. An empty
+ * value stays.
  *
  * @throws an {@link InvalidArgumentError} if the list seems to continue after a comment
  */
 export function toList(parameter: string, values: string | readonly string[]): string[] {
   return [values].flat().flatMap((value) => {
-    const text = unwrap(String(value))
-    if (text.match(COMMENT)?.some((comment) => /[,;/]/.test(comment))) {
+    const given = unwrap(String(value))
+    const text = given.replace(COMMENT, '').replace(PEER_ID_GAP, '')
+    if (text.trim() === '' && given !== '') {
+      return []
+    }
+    if (text.match(END_COMMENT)?.some((comment) => /[,;/]/.test(comment))) {
       const problem = 'seems to continue after a # comment. Put comments on a separate line'
       throw new InvalidArgumentError(parameter, problem)
     }
-    const list = unwrap(text.replace(COMMENT, '')).replace(/^\[(.*)\]$/s, '$1')
+    const list = unwrap(text.replace(END_COMMENT, '')).replace(/^\[(.*)\]$/s, '$1')
     const items = list.split(/[\s,;"'‘’“”]+/).filter((item) => item !== '')
     return items.length > 0 ? items : ''
   })

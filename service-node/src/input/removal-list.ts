@@ -1,0 +1,75 @@
+// Splits a list of messages to remove, as people write it: in a text file, in Markdown or as a JSON array.
+import { InvalidArgumentError } from 'waku-light/errors'
+import { unwrap } from 'waku-light/internal'
+
+export interface Entry {
+  readonly value: unknown
+  /** Quotes the entry in errors. Empty for a lone value, which may be a stray part of a password. */
+  readonly label: string
+}
+
+/** A link can have commas of its own, so one only separates after an anchor or a hash, or before one of those or another link. */
+const SEPARATOR =
+  /[\s"<>{}\\，、；]+|(?<=[\w-]{56}\W{0,3})[,;|]|[,;|](?=\W{0,3}(?:[\w-]{32}|[\w.-]{1,99}(?::\/|\.[a-z]+)\/|[/?#]))/
+/** The text of a link, and the number of a list item. */
+const MARKDOWN = /\[[^[\]]*\](?=\()|^[ \t]*\d{1,6}[.)](?=[ \t])/gm
+/** An anchor or a hash, also inside a link. */
+const MESSAGE_ID = /[\w-]{56}/
+
+const COMMENT_LINE = /^[ \t\ufeff]*(?:#|\/\/).*/gm
+/** A comment that does not start its line, or is in another style. In a link, neither marker is next to a space. */
+const OTHER_COMMENT =
+  /(?:(?<=[\s,;|"])(?:[#＃]|\/\/)|(?:#|\/\/)(?=[ \t])|^[ \t]*(?:;|＃|--[ \t])).*|<!--[^]*?(?:-->|(?![^]))|(?<!\S)\/\*[^]*?(?:\*\/|(?![^]))/gm
+/** The rest of a line from where Markdown, a chat app or HTML strikes it through. */
+const STRUCK = /(?:~~|(?<![\w/:=.])~|<(?:s|del|strike)>)\s*.*/g
+
+/**
+ * Returns the entries of all lists, without their comments.
+ *
+ * @throws an {@link InvalidArgumentError} if it is unclear whether an entry is meant
+ */
+export function toEntries(lists: readonly unknown[]): Entry[] {
+  const entries = lists.flatMap(split)
+  if (entries.length === 0 && lists.length > 0) {
+    throw new InvalidArgumentError('the list', 'has only comments, which start with # or //')
+  }
+  return entries
+}
+
+function split(given: unknown): Entry[] {
+  if (typeof given !== 'string') {
+    return [{ value: given, label: '' }]
+  }
+  const whole = unwrap(given)
+  // If a shell has split the list into words, the end of the comment is unknown.
+  if (/^(#|\/\/)\S*$/.test(whole) && !MESSAGE_ID.test(whole)) {
+    const problem =
+      'has a # or // without the rest of its comment. Pass the list as one text, in quotes'
+    throw new InvalidArgumentError('the list', problem)
+  }
+  const lines = whole.replace(COMMENT_LINE, '')
+  assertNoEntry(lines.match(STRUCK), 'is struck through')
+  const plain = lines.replace(MARKDOWN, ' ')
+  assertNoEntry(plain.match(OTHER_COMMENT), 'is in a comment')
+  const values = toWords(plain.replace(OTHER_COMMENT, ' '))
+  if (values.length === 0) {
+    return lines === whole ? [{ value: given, label: '' }] : []
+  }
+  return values.map((value) => ({ value, label: values.length > 1 ? ` (${quote(value)})` : '' }))
+}
+
+function assertNoEntry(passages: readonly string[] | null, problem: string): void {
+  const entry = passages?.flatMap(toWords).find((word) => MESSAGE_ID.test(word))
+  if (entry !== undefined) {
+    const cure = 'To keep its message, delete the entry, or put it on a line that starts with #'
+    throw new InvalidArgumentError(`the entry ${quote(entry)}`, `${problem}. ${cure}`)
+  }
+}
+
+function toWords(text: string): string[] {
+  return text.split(SEPARATOR).filter((word) => /[\p{L}\d]/u.test(word))
+}
+
+function quote(entry: string): string {
+  return JSON.stringify(entry.slice(0, 200))
+}
