@@ -10,6 +10,7 @@ const node = await createServiceNode({
   shardCount: 8,
   standalone: true,
   database: process.argv[2] || undefined,
+  open: true,
   listen: [`/ip4/${process.env.HOST ?? '127.0.0.1'}/tcp/0/ws`],
   rateLimits: { lightPush: UNLIMITED, store: UNLIMITED }
 })

@@ -23,6 +23,7 @@ import type { RelayNode } from './relay/relay-node.ts'
 import { repairRelay } from './relay/relay-repair.ts'
 import { Resender } from './relay/resender.ts'
 import { NodeResume } from './resume/node-resume.ts'
+import { PeerRemovals } from './resume/peer-removals.ts'
 import { StorePeers } from './resume/store-peers.ts'
 
 /** A subscription outlives its connection, so an address needs more of them. */
@@ -48,6 +49,7 @@ export interface Parts extends Base {
   readonly guard: MetadataGuard
   readonly host: ServiceHost
   readonly metrics: Metrics
+  readonly peerRemovals: PeerRemovals
   readonly publisher: Publisher
   readonly relay: Relay
   readonly resume: NodeResume
@@ -172,6 +174,7 @@ export function createParts(base: Base): Parts {
     guard,
     host,
     metrics,
+    peerRemovals: new PeerRemovals({ options, faults, archive, peers: storePeers }),
     publisher,
     relay,
     resume,

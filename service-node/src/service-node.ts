@@ -1,11 +1,17 @@
 import { FaultLog } from './admin/fault-log.ts'
 import { logRetention } from './admin/retention-log.ts'
+import type { Marks, Tables } from './archive/archive.ts'
+import type { ImportOptions, ImportResult } from './archive/import-messages.ts'
+import { checkNetwork } from './archive/network.ts'
 import { openArchive } from './archive/open-archive.ts'
 import type { RemoveResult } from './archive/remove-messages.ts'
+import { encodeSetting, LIMITS_KEY, toLimits } from './archive/settings.ts'
 import { describeListenError, ServiceNodeError } from './errors.ts'
+import type { ImportedMessage } from './input/imported-message.ts'
 import { generateKey, loadKey } from './input/key-file.ts'
 import type { RemoveOptions, RemoveTarget } from './input/removal.ts'
 import { resolveOptions } from './input/resolve-options.ts'
+import { assertGuarded } from './input/restrictions.ts'
 import { ConnectionLimits } from './limits/connection-limits.ts'
 import type { ServiceNodeOptions } from './options.ts'
 import { createParts } from './parts.ts'
@@ -27,7 +33,8 @@ export interface ServiceNode {
   messageCount(): number
   /**
    * Permanently removes messages from the service node's database. The node won't store them again,
-   * no matter who sends them. Other databases and clients keep their copies.
+   * no matter who sends them. Our nodes that name this one in their `peers` remove them too. Other
+   * nodes and clients keep their copies.
    *
    * Unlike the `waku-light-service-node remove` command, this method doesn't require confirmation
    * before it removes a topic's messages. Pass `dryRun` to count them first. If the call fails
@@ -46,6 +53,29 @@ export interface ServiceNode {
    * ```
    */
   remove(target: RemoveTarget, options?: RemoveOptions): Promise<RemoveResult>
+  /**
+   * Adds old messages to the history, with their original times. Our nodes that name this one in
+   * their `peers` fetch them. They aren't relayed, sent to subscribers or passed to `validate`.
+   *
+   * Messages that the node has, or that have been removed, are skipped. So if the call fails
+   * partway through, call it again to add the rest.
+   *
+   * @throws an {@link InvalidArgumentError} that gives the number of the first invalid message, in
+   * which case nothing is imported. That includes a message that is dated in the future, or that
+   * doesn't fit within `retention`.
+   * @throws a {@link ServiceNodeError} if the database fails
+   * @throws a {@link ClosedError} if the node is closed before the import finishes
+   * @example
+   * ```ts
+   * await serviceNode.import([
+   *   { contentTopic: '/my-app/1/lobby/plain', time: new Date('2025-03-01'), text: 'Hello' }
+   * ])
+   * ```
+   */
+  import(
+    messages: Iterable<ImportedMessage> | AsyncIterable<ImportedMessage>,
+    options?: ImportOptions
+  ): Promise<ImportResult>
   /**
    * Resolves once the service node has first caught up on the messages that were relayed while it
    * was down, going back six hours by default. It also resolves if `resume` is off or the node is
@@ -82,7 +112,8 @@ export interface ServiceNode {
 /**
  * Starts a service node.
  *
- * @throws an {@link InvalidArgumentError} if an option is invalid. The error identifies the option.
+ * @throws an {@link InvalidArgumentError} if an option is invalid, if the node would be open to
+ * anyone without `open`, or if the database is of another network. The error identifies the option.
  * @throws a {@link ServiceNodeError} if the database, the key file or an address can't be used
  * @example
  * ```ts
@@ -95,11 +126,17 @@ export async function createServiceNode(options: ServiceNodeOptions = {}): Promi
   const resolved = resolveOptions(options)
   const faults = new FaultLog(resolved.logger, () => Number(resolved.now() / 1_000_000n))
   const limits = new ConnectionLimits({ ...resolved, logger: faults })
+  assertGuarded(resolved)
   const key =
     resolved.privateKey ??
     (await (resolved.keyFile === undefined ? generateKey() : loadKey(resolved.keyFile)))
   const onDeleted = logRetention(resolved.retention, resolved.logger, faults)
-  const archive = await openArchive({ ...resolved, onDeleted })
+  const inspect = async (tables: Tables): Promise<Marks> =>
+    new Map([
+      ...(await checkNetwork(tables, resolved)),
+      [LIMITS_KEY, encodeSetting(toLimits(resolved))]
+    ])
+  const archive = await openArchive({ ...resolved, onDeleted, inspect })
   let running: RunningNode | undefined
   try {
     const node = await createRelayNode(resolved, key, limits)

@@ -1,5 +1,5 @@
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { expect } from 'chai'
 import { type ServiceNodeOptions } from 'waku-light-service-node'
@@ -8,6 +8,7 @@ import { warningsOf } from '../../test/helpers/warnings.ts'
 import { parseCommand, readTls } from '../src/cli/cli-options.ts'
 import { loadKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
+import { assertGuarded } from '../src/input/restrictions.ts'
 import { DEFAULT_OPTIONS } from '../src/options.ts'
 import { runCli } from './helpers/cli.ts'
 import { failureOf } from './helpers/failure.ts'
@@ -41,6 +42,19 @@ describe('input as people type it', () => {
       { keyFile: '\u2066/no/node.key\u2069' },
       'invisible character'
     ],
+    'a new database with a comment': [{ database: '"a.db" # daily' }, 'ends in a comment'],
+    'a new key file with a comment': [{ keyFile: 'a.key #see /etc/keys' }, 'ends in a comment'],
+    'a path that is commented out': [{ database: '# a.db' }, 'ends in a comment'],
+    'applications that are all commented out': [{ applications: ['# a'] }, 'is empty'],
+    'a public address without restrictions': [
+      { listen: [A, '/ip4/0.0.0.0/tcp/0'], origins: ['https://a.example'] },
+      'listen lets others reach this node, but anyone could'
+    ],
+    'a proxy without restrictions': [
+      { trustedProxies: ['127.0.0.1'], requireContentTopics: true, budget: { messages: 1 } },
+      '--application my-app --require-content-topics --budget-messages'
+    ],
+    'open as text': [{ open: 'false' as never }, 'true or false'],
     'an application with a direction mark': [{ applications: ['app\u2069'] }, 'invalid name'],
     'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'To keep everything'],
     'a timeout that would fire at once': [{ requestTimeoutMs: 2 ** 31 }, '24 days'],
@@ -86,6 +100,7 @@ describe('input as people type it', () => {
     const pairs: [ServiceNodeOptions, ServiceNodeOptions][] = [
       [{ database: `"${DATABASE}"\r\n` }, { database: DATABASE }],
       [{ database: DATABASE.replace('p', 'P') }, { database: DATABASE }],
+      [{ database: `${DATABASE} # the main one` }, { database: DATABASE }],
       [{ database: 'sqlite://a.db' }, { database: 'a.db' }],
       [{ keyFile: "'a.key'\r" }, { keyFile: 'a.key' }],
       [{ peers: [`"${A}", "${B}"\n`] }, { peers: [A, B] }],
@@ -225,8 +240,17 @@ describe('input as people type it', () => {
     ['origin', 'https://a.example', { origins: ['https://a.example'] }],
     ['trusted-proxy', '127.0.0.1', { trustedProxies: ['127.0.0.1'] }],
     ['listen', A, { listen: [A] }],
-    ['peer', B, { peers: [B] }]
+    ['peer', B, { peers: [B] }],
+    ['shard', '3', { shards: [3] }]
   ] as const) {
+    it(`skips any comment on a line of its own in --${flag}`, () => {
+      for (const comment of [`# old, ${A}; "x"`, `  #${value}4`, '// https://b.example', '#']) {
+        const text = `\ufeff${comment}\r\n${value}\r\n${comment}`
+        const command = parseCommand([`--${flag}=${text}`, `--${flag}=${comment}`])
+        expect(command.kind === 'run' && resolveOptions(command.options)).to.deep.include(expected)
+      }
+    })
+
     it(`ignores a comment at the end of --${flag}`, () => {
       const command = parseCommand([`--${flag}`, `${value} # checked`])
       expect(command.kind === 'run' && resolveOptions(command.options)).to.deep.include(expected)
@@ -242,6 +266,48 @@ describe('input as people type it', () => {
       expect(command.kind === 'run' && command.options.peers).to.deep.equal([B])
     })
     expect(warnings).to.deep.equal([])
+  })
+
+  it('takes a directory with # in its name, and a file that has a comment in its name', async () => {
+    const directory = `${resources.directory()}/app #2`
+    const [keyFile, database] = [`${directory}/a.key # old`, `${directory}/a.db`]
+    mkdirSync(directory)
+    writeFileSync(keyFile, '')
+    const warnings = await warningsOf(() =>
+      expect(resolveOptions({ keyFile, database })).to.include({ keyFile, database })
+    )
+    expect(warnings).to.have.length(1)
+  })
+
+  it('lets others reach a node only if it is restricted or meant to be open', () => {
+    const starts = (options: ServiceNodeOptions) => {
+      try {
+        assertGuarded(resolveOptions(options))
+        return true
+      } catch {
+        return false
+      }
+    }
+    const at = (host: string) => ({ listen: [`${host}/tcp/0/ws`] })
+    const local = ['/ip4/127.0.0.2', '/ip6/::1', '/ip6/0:0:0:0:0:0:0:1', '/dns4/localhost']
+    expect([{}, ...local.map(at)].filter((options) => !starts(options))).to.deep.equal([])
+    const hosts = ['/ip4/0.0.0.0', '/ip6/::', '/ip4/10.0.0.1', '/dns4/localhost.example']
+    const cures = [{ applications: ['a'] }, { authorize: () => true }, { validate: () => true }]
+    for (const options of [...hosts.map(at), { trustedProxies: ['::1'] }]) {
+      expect([starts(options), starts({ ...options, open: false })]).to.deep.equal([false, false])
+      for (const cure of [...cures, { open: true }]) {
+        expect(starts({ ...options, ...cure })).to.equal(true)
+      }
+    }
+  })
+
+  it('refuses an open node on the command line before it creates a file [slow]', async () => {
+    const directory = resources.directory()
+    const files = ['--database', `${directory}/a.db`, '--key-file', `${directory}/a.key`]
+    const { code, stderr } = await runCli(['--trusted-proxy', '127.0.0.1', ...files])
+    expect([code, readdirSync(directory)]).to.deep.equal([2, []])
+    expect(stderr).to.match(/: --trusted-proxy lets others .* --open/)
+    expect(parseCommand(['--open'])).to.have.nested.property('options.open', true)
   })
 
   it('goes on using a file that has a line end in its name', async function () {

@@ -712,6 +712,44 @@ describe('removing messages', () => {
       expect(node.messageCount()).to.equal(4)
     })
 
+    it('skips the lines of a list that are comments, and refuses entries that are marked otherwise', async () => {
+      const rows = posts(3)
+      const node = await start(await fill(newFile(), rows))
+      const [a, b, c] = rows.map(anchorOf) as [string, string, string]
+      for (const kept of [b, hexOf(rows[1]!), `https://app.example/~me/?post=${b}#top`]) {
+        const comments = [`# ${kept}`, `\t#${kept}`, `// fine: ${kept}, ~~x~~`, `//${kept}`]
+        for (const line of comments) {
+          for (const list of [`\ufeff${line}\r\n${a} # spam\r\n#\r\n${c}`, [a, line, c]]) {
+            expect(await node.remove(list, { dryRun: true }), line).to.include({ count: 2 })
+          }
+        }
+        const marked = [
+          ...[' #', ' # not ', ' // ', '# ', ',#'].map((marker) => `${a}${marker}${kept}`),
+          ...['- # ', '* //', '; ', '-- '].map((marker) => marker + kept),
+          `- ~~${kept}~~ harmless`,
+          `~${kept}~`,
+          `~~[a post](${kept})~~`,
+          `[~~a post~~](${kept})`,
+          `<del>${kept}</del>`,
+          `<!--\n${kept}\n-->`,
+          `/* ${kept} */`
+        ]
+        for (const line of marked) {
+          const { message } = await failureOf(node.remove(`${c}\n${line}`))
+          expect(message, line)
+            .to.include(kept)
+            .and.match(/comment|struck/)
+        }
+        // A shell has split an unquoted list into words.
+        for (const list of [[a, '#', kept], [a, '#harmless', kept], `# ${kept}`]) {
+          expect((await failureOf(node.remove(list))).message).to.include('comment')
+        }
+      }
+      const markdown = `# Spam\n1. [#12](#post-${a})\n- [ ] app.example/~me/#/${c}`
+      expect(await node.remove(markdown)).to.include({ count: 2 })
+      expect(await listHashes(node)).to.deep.equal([hexOf(rows[1]!)])
+    })
+
     it("takes the anchor of a channel's message, from its author and from a reader", async () => {
       const node = await start(newFile(), { now: undefined })
       const join = () =>

@@ -34,7 +34,7 @@ export async function* readLines(
         chunk.copy(kept, length, start, end)
         length += end - start
         if (number === 1 && UTF16_BOMS.includes(kept.toString('hex', 0, 2))) {
-          throw new UsageError('standard input is UTF-16; convert it to UTF-8')
+          throw new UsageError('the input is UTF-16; convert it to UTF-8')
         }
         if (length > maxBytes) {
           yield { number, bytes: undefined }

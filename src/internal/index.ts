@@ -5,7 +5,7 @@ export { unwrap } from '../base/lib/input.ts'
 export { addRange, cutRanges, earlier, later, subtractRanges } from '../base/lib/ranges.ts'
 export { fromMilliseconds, NANOSECONDS_PER_MS, toNanoseconds } from '../base/lib/time.ts'
 export { parseAnchor } from '../base/message/anchor.ts'
-export { MESSAGE_HASH_BYTES, messageSizeBytes } from '../base/message/message.ts'
+export { assertMessage, MESSAGE_HASH_BYTES, messageSizeBytes } from '../base/message/message.ts'
 export {
   assertNetworkConfig,
   formatPubsubTopic,
@@ -20,6 +20,7 @@ export type {
   PeerResponse,
   ServicePeer
 } from '../base/peers/service-peers.ts'
+export { readLines } from '../cli/read-lines.ts'
 export { parseTime } from '../cli/times.ts'
 export { createSubscriber } from '../extras/filter/subscribe.ts'
 export { openReceiver } from '../extras/resume/receiver.ts'

@@ -35,6 +35,13 @@ export interface ArchiveInit {
   readonly maxMessageBytes?: number
   /** Called when a limit of the retention has deleted messages. */
   readonly onDeleted?: (limit: keyof Retention) => void
+  /** Called before anything is stored or deleted. It throws to refuse the database, and returns marks to set. */
+  readonly inspect?: (tables: Tables) => Promise<Marks>
+}
+
+/** Reads the tables with SQL that both databases understand. Parameters are question marks. */
+export interface Tables {
+  select<Row>(sql: string, values: readonly (string | number)[]): Awaitable<Row[]>
 }
 
 /** Small values to store by key, or functions that update a value within the transaction. Undefined removes the key. */
@@ -87,9 +94,15 @@ export interface Removals {
   readonly pages: Pick<Pages, 'readPage'>
   /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
   findRemoved(hashes: readonly Uint8Array[]): Awaitable<(bigint | undefined)[]>
-  /** Replaces messages with tombstones, and returns how many it has deleted. The signal only cuts its waiting short. */
+  /**
+   * Replaces messages with tombstones, and returns how many it has deleted.
+   *
+   * @param batchId - adds them to the log of removals, so that peers remove them too
+   * @param signal - only cuts its waiting short
+   */
   remove(
     keys: readonly Pick<ArchivedMessage, 'timestamp' | 'hash'>[],
+    batchId?: string,
     signal?: AbortSignal
   ): Awaitable<number>
   /** Call this once after the last {@link Removals.remove}. */
@@ -105,7 +118,7 @@ export interface RemovalSummary {
 }
 
 /** The node's message archive: {@link SqliteArchive} or {@link PostgresArchive}. */
-export interface Archive extends Removals {
+export interface Archive extends Removals, Tables {
   readonly pages: Pages
   readonly keys: {
     /** Yields keys from `timeStart` (inclusive) to `timeEnd` (exclusive). Messages added or deleted meanwhile may or may not be included. */

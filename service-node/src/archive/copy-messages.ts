@@ -1,19 +1,21 @@
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { toHex } from 'waku-light/message'
 import { systemClock } from '../clock.ts'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
 import { isPostgresUrl } from '../input/locations.ts'
-import type { Archive } from './archive.ts'
+import type { Archive, Mark } from './archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
-import { findStored } from './find-stored.ts'
+import { findMissing } from './find-stored.ts'
 import type { Key, MessageSource } from './message-source.ts'
 import { openArchive } from './open-archive.ts'
 import { PostgresSource } from './postgres-source.ts'
+import { readBatches, toSeenKey } from './removal-log.ts'
+import { encodeSetting, NETWORK_KEY, type Network, readSetting } from './settings.ts'
 import { identify, isOfNode } from './sqlite-backup.ts'
 import { readHeader } from './sqlite-file.ts'
 import { SIDE_FILES } from './sqlite-lock.ts'
 import { openInPlace, SqliteSource } from './sqlite-source.ts'
+import { readTombstones } from './tombstones.ts'
 
 /** How far a copy has got, in messages. */
 export interface CopyProgress {
@@ -77,16 +79,17 @@ async function copy(
   onProgress: (progress: CopyProgress) => void
 ): Promise<CopyProgress> {
   const total = await reading(() => source.count())
+  const network = await reading(() => readSetting<Network>(source, NETWORK_KEY))
+  const keepOwn = (own: Mark): Mark => own ?? (network && encodeSetting(network))
+  await writing(() => target.insertAll([], new Map([[NETWORK_KEY, keepOwn]])))
   const deleted = await copyRemovals(source, target)
   const progress = { total, done: 0, added: 0, removed: 0, deleted }
   onProgress({ ...progress })
   for (let after: Key | undefined = BEFORE_ALL; after !== undefined;) {
     const start: Key = after
     const keys = await reading(() => source.readKeys(start, BATCH_KEYS))
-    const absent = await writing(() => findMissing(target, keys))
-    const tombstones = await writing(() => target.findRemoved(absent.map(({ hash }) => hash)))
-    const missing = absent.filter((_, index) => tombstones[index] === undefined)
-    progress.removed += absent.length - missing.length
+    const { missing, removedCount } = await writing(() => findMissing(target, keys))
+    progress.removed += removedCount
     progress.done += keys.length - missing.length
     do {
       const messages =
@@ -104,21 +107,23 @@ async function copy(
 /** Returns how many messages it has deleted from the target. */
 async function copyRemovals(source: MessageSource, target: Archive): Promise<number> {
   let deleted = 0
-  let keys = await reading(() => source.readRemoved(undefined, BATCH_KEYS))
+  // The peers of the target may not have fetched the source's log yet.
+  let [batch] = await reading(() => readBatches(source, 0, 1))
+  while (batch !== undefined) {
+    const { position, id, keys } = batch
+    const isKnown = (await writing(() => target.getMark(toSeenKey(id)))) !== undefined
+    deleted += isKnown ? 0 : await writing(() => target.remove(keys, id))
+    ;[batch] = await reading(() => readBatches(source, position, 1))
+  }
+  let keys = await reading(() => readTombstones(source, undefined, BATCH_KEYS))
   while (keys.length > 0) {
     deleted += await writing(() => target.remove(keys))
-    keys = await reading(() => source.readRemoved(keys.at(-1), BATCH_KEYS))
+    keys = await reading(() => readTombstones(source, keys.at(-1), BATCH_KEYS))
   }
   if (deleted > 0) {
     await writing(() => target.finishRemoval())
   }
   return deleted
-}
-
-async function findMissing(target: Archive, keys: readonly Key[]): Promise<Key[]> {
-  const hashes = keys.map(({ hash }) => hash)
-  const stored = await findStored(target, hashes)
-  return stored.size === keys.length ? [] : keys.filter(({ hash }) => !stored.has(toHex(hash)))
 }
 
 /** Opens the target as a node does, but deletes nothing, and does not wait for a database that is down. */

@@ -1,18 +1,16 @@
-import type { Awaitable } from './archive.ts'
+import type { Awaitable, Tables } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 
 export type Key = Pick<ArchivedMessage, 'timestamp' | 'hash'>
 
 /** The messages of a database that is only read, and that a node may be using. */
-export interface MessageSource {
+export interface MessageSource extends Tables {
   /** Undefined if counting takes too long. */
   count(): Awaitable<number | undefined>
   /** Returns the keys that follow one, in the order (timestamp, hash). */
   readKeys(after: Key, limit: number): Awaitable<Key[]>
   /** Returns the messages that still exist, until they have `maxBytes`. Removes the keys that it has dealt with, at least one. */
   take(keys: Key[], maxBytes: number): Awaitable<ArchivedMessage[]>
-  /** Returns the messages that were removed, in the order of their hashes. */
-  readRemoved(after: Key | undefined, limit: number): Awaitable<Key[]>
   close(): Awaitable<void>
 }
 

@@ -23,7 +23,11 @@ export async function openArchive(init: ArchiveInit): Promise<Archive> {
   try {
     archive = new SqliteArchive(init, () => release?.())
     release ??= await claimDatabase(init.database)
+    const marks = await init.inspect?.(archive)
     archive.applyRetention()
+    if (marks !== undefined) {
+      await archive.insertAll([], marks).catch(() => {}) // On a full disk, the node still serves its history.
+    }
     return archive
   } catch (error) {
     archive?.close()

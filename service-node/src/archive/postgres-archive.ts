@@ -7,32 +7,27 @@ import {
   type Mark,
   PROBE,
   type RemovalSummary,
-  type Retention
+  type Retention,
+  type Tables
 } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isBadValue, isDown, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import type { Key } from './message-source.ts'
-import { PostgresDatabase, type Queryable, query } from './postgres-database.ts'
+import { PostgresDatabase, query } from './postgres-database.ts'
+import { insertBatch, insertMessages } from './postgres-insert.ts'
 import { PostgresNodes } from './postgres-nodes.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
-import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
+import { MAX_DELETED, measureBytes, PostgresSpace } from './postgres-space.ts'
 import { PostgresTombstones } from './postgres-tombstones.ts'
-import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
+import { DIGEST_PREFIX } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
 import { findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
-import { TOMBSTONE_PREFIX } from './tombstones.ts'
 
 const SMALL_PROBE_BYTES = 1_000
 
 const KEYS_SQL = toKeysSql(`starts_with(content_topic, '${DIGEST_PREFIX}')`)
-/** The planner could turn NOT EXISTS into a join, which may change the order of the rows. */
-const INSERT = `
-  INSERT INTO messages (timestamp, hash, received_time, digest, pubsub_topic, content_topic, message)
-  SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::float8[], $4::bytea[], $5::text[], $6::text[], $7::bytea[]) AS new (timestamp, hash)
-  WHERE (SELECT true FROM marks WHERE key = '${TOMBSTONE_PREFIX}' || encode(new.hash, 'hex')) IS NULL
-  ON CONFLICT DO NOTHING RETURNING hash`
 
 /** Time between two attempts to reach a database that is down. */
 const RETRY_MS = 1_000
@@ -90,7 +85,13 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       maxBytes === Infinity
         ? undefined
         : new PostgresSpace(this.#database, maxBytes, init.onDeleted)
-    this.pages = new PostgresPages(this.#database)
+    this.pages = new PostgresPages({
+      // If the database was down at the start, it may yet turn out to be of another network.
+      query: (sql, values) =>
+        this.#isPrepared || this.#lastError === undefined
+          ? this.#database.query(sql, values)
+          : Promise.reject(this.#lastError)
+    })
     this.keys = new KeyReader((...values) => query<KeyRow>(this.#database, KEYS_SQL, values))
     this.#tombstones.watch({
       signal: this.#closed.signal,
@@ -159,6 +160,10 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     return await readMark(this.#database, key)
   }
 
+  select<Row>(sql: string, values: readonly (string | number)[]): Promise<Row[]> {
+    return query<Row>(this.#database, sql, values)
+  }
+
   get removed(): RemovalSummary {
     return this.#tombstones.summary
   }
@@ -167,8 +172,8 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     return this.#tombstones.find(hashes)
   }
 
-  remove(keys: readonly Key[], signal?: AbortSignal): Promise<number> {
-    return this.#tombstones.add(keys, signal)
+  remove(keys: readonly Key[], batchId?: string, signal?: AbortSignal): Promise<number> {
+    return this.#tombstones.add(keys, batchId, signal)
   }
 
   async finishRemoval(): Promise<void> {
@@ -177,9 +182,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   }
 
   async measureBytes(): Promise<number> {
-    const sql = "SELECT pg_total_relation_size(to_regclass('messages')) AS bytes"
-    const [row] = await query<{ bytes: bigint | null }>(this.#database, sql)
-    return Number(row?.bytes ?? 0)
+    return await measureBytes(this.#database)
   }
 
   async prune(): Promise<void> {
@@ -209,6 +212,10 @@ export class PostgresArchive extends BatchingArchive implements Archive {
         this.#isPrepared = false // A table that was dropped has lost its triggers.
       }
       await setMarks(client, PROBE)
+      if (!this.#isPrepared && this.#init.inspect !== undefined) {
+        const select: Tables['select'] = (sql, values) => query(client, sql, values)
+        await setMarks(client, await this.#init.inspect({ select }))
+      }
     })
     if (!this.#isPrepared) {
       await this.#tombstones.readSummary()
@@ -305,12 +312,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       if (!this.#isPrepared) {
         await this.#prepare()
       }
-      const areNew = await this.#insert(batch, false).catch((error: unknown) => {
-        if (!isBadValue(error)) {
-          throw error
-        }
-        return this.#insert(batch, true) // The encoding of the database lacks a character of a topic.
-      })
+      const areNew = await insertBatch(this.#database, batch)
       if (areNew.flat().includes(true)) {
         this.#lastError = undefined
       }
@@ -323,51 +325,4 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       }
     }
   }
-
-  /** @returns for each insertion, which of its messages were new */
-  async #insert(
-    batch: readonly Insertion[],
-    isAsciiOnly: boolean
-  ): Promise<readonly (readonly boolean[])[]> {
-    const hasMarks = batch.some(({ marks }) => marks.size > 0)
-    const added = hasMarks
-      ? await this.#database.transact(async (client) => {
-          for (const { marks } of batch) {
-            await setMarks(client, marks)
-          }
-          return await insertMessages(client, batch, isAsciiOnly)
-        })
-      : await insertMessages(this.#database, batch, isAsciiOnly)
-    // Only the first copy of a message is new.
-    return batch.map(({ messages }) => messages.map(({ hash }) => added.delete(toKey(hash))))
-  }
-}
-
-/** Returns the hashes of new messages. */
-async function insertMessages(
-  database: Queryable,
-  batch: readonly Pick<Insertion, 'messages'>[],
-  isAsciiOnly: boolean
-): Promise<Set<string>> {
-  // Sorted, because otherwise two nodes that insert the same messages could wait for each other.
-  const rows = batch
-    .flatMap(({ messages }) => messages)
-    .sort((a, b) => Number(a.timestamp - b.timestamp) || Buffer.compare(a.hash, b.hash))
-  if (rows.length === 0) {
-    return new Set()
-  }
-  const added = await query<{ hash: Uint8Array }>(database, INSERT, [
-    rows.map(({ timestamp }) => timestamp),
-    rows.map(({ hash }) => Buffer.from(hash)),
-    rows.map(({ receivedTime }) => receivedTime),
-    rows.map(({ digest }) => Buffer.from(digest)),
-    rows.map(({ pubsubTopic }) => pubsubTopic),
-    rows.map(({ contentTopic }) => toColumn(contentTopic, isAsciiOnly)),
-    rows.map(({ encoded }) => Buffer.from(encoded))
-  ])
-  return new Set(added.map(({ hash }) => toKey(hash)))
-}
-
-function toKey(hash: Uint8Array): string {
-  return Buffer.from(hash).toString('hex')
 }

@@ -5,7 +5,6 @@ import { PostgresDatabase, query } from './postgres-database.ts'
 import { BY_HASH } from './postgres-pages.ts'
 import { inspectSchema } from './postgres-schema.ts'
 import { DIGEST_PREFIX } from './postgres-topics.ts'
-import { fromTombstone, LIST_TOMBSTONES, type Tombstone, toTombstoneKey } from './tombstones.ts'
 
 const TIMED_OUT = '57014'
 
@@ -74,9 +73,8 @@ export class PostgresSource implements MessageSource {
     )
   }
 
-  async readRemoved(after: Key | undefined, limit: number): Promise<Key[]> {
-    const values = [toTombstoneKey(after?.hash ?? new Uint8Array()), limit]
-    return (await query<Tombstone>(this.#database, LIST_TOMBSTONES, values)).map(fromTombstone)
+  select<Row>(sql: string, values: readonly (string | number)[]): Promise<Row[]> {
+    return query<Row>(this.#database, sql, values)
   }
 
   close(): Promise<void> {

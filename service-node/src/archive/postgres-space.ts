@@ -165,6 +165,13 @@ export class PostgresSpace {
   }
 }
 
+/** Returns the size of the messages on disk, with their indexes. */
+export async function measureBytes(database: Queryable): Promise<number> {
+  const sql = "SELECT pg_total_relation_size(to_regclass('messages')) AS bytes"
+  const [row] = await query<{ bytes: bigint | null }>(database, sql)
+  return Number(row?.bytes ?? 0)
+}
+
 async function readUsage(database: Queryable): Promise<Usage | undefined> {
   const [row] = await query<{ count: bigint; bytes: bigint }>(database, READ)
   return row && { count: Number(row.count), bytes: Number(row.bytes) }

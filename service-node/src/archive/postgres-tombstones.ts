@@ -5,6 +5,7 @@ import { type PostgresDatabase, query } from './postgres-database.ts'
 import { BY_HASH } from './postgres-pages.ts'
 import { readMark, setMarks } from './postgres-schema.ts'
 import { MAX_DELETED } from './postgres-space.ts'
+import { appendBatch, LOG_END_KEY } from './removal-log.ts'
 import {
   addToSummary,
   decodeSummary,
@@ -98,7 +99,7 @@ export class PostgresTombstones {
    * An INSERT sees only the tombstones that were committed when it began. So the messages stay until those statements have ended:
    * otherwise one of them could add a message again.
    */
-  async add(keys: readonly Key[], signal?: AbortSignal): Promise<number> {
+  async add(keys: readonly Key[], batchId?: string, signal?: AbortSignal): Promise<number> {
     const hashes = keys.map(({ hash }) => Buffer.from(hash))
     const marks = [hashes.map(toTombstoneKey), keys.map(({ timestamp }) => encodeTime(timestamp))]
     await this.#database.transact((client) => query(client, ADD, marks))
@@ -107,6 +108,9 @@ export class PostgresTombstones {
       const { length: deleted } = await query(client, DELETE, [hashes])
       const summarize = (mark: Mark): Mark => addToSummary(mark, keys, deleted)
       await setMarks(client, new Map([[SUMMARY_KEY, summarize]]))
+      if (batchId !== undefined) {
+        await setMarks(client, appendBatch(await readMark(client, LOG_END_KEY), batchId, keys))
+      }
       return deleted
     })
   }

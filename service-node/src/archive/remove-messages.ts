@@ -1,8 +1,10 @@
+import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fromHex, toHex } from 'waku-light/message'
 import type { Selection } from '../input/removal.ts'
-import type { Removals } from './archive.ts'
+import type { Awaitable, Removals } from './archive.ts'
 import { toDatabaseError } from './database-errors.ts'
+import type { Key } from './message-source.ts'
 import type { Page, PageQuery, PageRow } from './page-reader.ts'
 
 /** The result of {@link ServiceNode.remove}. */
@@ -33,7 +35,7 @@ const MAX_PAUSE_MS = 1_000
 const QUERY = { ...BATCH, order: 'timestamp-hash', forward: false, includeData: true } as const
 
 /**
- * Removes messages in batches, and leaves the database to its nodes for half of the time.
+ * Removes messages in batches that peers repeat, and leaves the database to its nodes for half of the time.
  *
  * @throws a {@link ServiceNodeError} `ERR_DATABASE` if the database fails, or the signal's reason.
  * Earlier batches stay removed
@@ -45,6 +47,8 @@ export async function removeMessages(
 ): Promise<RemoveResult> {
   const notFound = new Map('hashes' in selection ? selection.hashes : [])
   let [count, pauseMs] = [0, 0]
+  const remove = (keys: readonly Key[]): Awaitable<number> =>
+    removals.remove(keys, randomBytes(16).toString('hex'), signal)
   try {
     for (const query of toQueries(selection)) {
       let page: Page | undefined
@@ -55,20 +59,23 @@ export async function removeMessages(
         const keys = page.rows.flatMap(({ hash, time }) =>
           hash ? { hash, timestamp: BigInt(time) } : []
         )
-        count += dryRun || keys.length === 0 ? keys.length : await removals.remove(keys, signal)
+        count += dryRun || keys.length === 0 ? keys.length : await remove(keys)
         keys.forEach(({ hash }) => notFound.delete(toHex(hash)))
         onRows?.(page.rows.toReversed())
         pauseMs = Math.min(performance.now() - startedAtMs, MAX_PAUSE_MS)
       } while (page.next !== undefined)
     }
     if (!dryRun) {
-      // A tombstone needs the timestamp, so only an anchor can block a message that has yet to arrive.
-      const absent = [...notFound].flatMap(([hex, timestamp]) =>
-        timestamp === undefined ? [] : { hash: fromHex(hex), timestamp }
-      )
+      // A tombstone needs the timestamp, so only an anchor can block a message that has yet to arrive. An earlier removal is
+      // repeated, because the peers may not have it.
+      const tombstones = await removals.findRemoved([...notFound.keys()].map((hex) => fromHex(hex)))
+      const absent = [...notFound].flatMap(([hex, given], index) => {
+        const timestamp = tombstones[index] ?? given
+        return timestamp === undefined ? [] : { hash: fromHex(hex), timestamp }
+      })
       while (absent.length > 0) {
         await delay(pauseMs, undefined, { signal })
-        count += await removals.remove(absent.splice(0, BATCH.limit), signal)
+        count += await remove(absent.splice(0, BATCH.limit))
       }
       await removals.finishRemoval()
     }

@@ -8,7 +8,10 @@ const MIN_TIME = -(2n ** 63n)
 const MIN_BYTES = 2 ** 18
 
 /** Returns the timestamp before which messages are deleted. */
-export function findRetentionStart({ now, retention }: ArchiveInit): bigint {
+export function findRetentionStart({
+  now,
+  retention
+}: Pick<ArchiveInit, 'now' | 'retention'>): bigint {
   const start = now() - BigInt(Math.round(Math.min(retention.maxAgeMs * 1_000_000, 2 ** 64)))
   return start > MIN_TIME ? start : MIN_TIME
 }

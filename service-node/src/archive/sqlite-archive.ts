@@ -1,8 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { warnOnce } from '../input/text.ts'
 import { setImmediate } from '../next-turn.ts'
-import type { Archive, ArchiveInit, Marks, RemovalSummary, Retention } from './archive.ts'
-import type { ArchivedMessage } from './archived-message.ts'
+import type { Archive, ArchiveInit, RemovalSummary, Retention } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
@@ -11,7 +10,7 @@ import { PageReader } from './page-reader.ts'
 import { createProbe } from './probe.ts'
 import { findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
 import { SqliteFile } from './sqlite-file.ts'
-import { toOpenError } from './sqlite-schema.ts'
+import { INSERT, insertMessage, readMark, setMarks, toOpenError } from './sqlite-schema.ts'
 import { SqliteSpace } from './sqlite-space.ts'
 import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
 import { decodeSummary } from './tombstones.ts'
@@ -19,8 +18,6 @@ import { decodeSummary } from './tombstones.ts'
 /** Some versions of Node.js read a text only up to its first NUL. */
 const KEYS_SQL = toKeysSql("instr(CAST(content_topic AS BLOB), x'00') > 0")
 
-const INSERT = `INSERT INTO messages (hash, timestamp, received_time, digest, pubsub_topic, content_topic, message)
-  VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (hash) DO NOTHING`
 const DELETE_OLDEST =
   'DELETE FROM messages WHERE id IN (SELECT id FROM messages ORDER BY timestamp, hash LIMIT ?)'
 const DELETE_EXPIRED =
@@ -144,8 +141,11 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   }
 
   getMark(key: string): Uint8Array | undefined {
-    const row = this.#database.prepare('SELECT value FROM marks WHERE key = ?').get(key)
-    return row?.value as Uint8Array | undefined
+    return readMark(this.#database, key)
+  }
+
+  select<Row>(sql: string, values: readonly (string | number)[]): Row[] {
+    return this.#database.prepare(sql).all(...values) as Row[]
   }
 
   get removed(): RemovalSummary {
@@ -160,8 +160,8 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     return hashes.map((hash) => this.#prepared.tombstones.find(hash))
   }
 
-  remove(keys: readonly Key[]): number {
-    const deleted = this.#transact(() => this.#prepared.tombstones.add(keys))
+  remove(keys: readonly Key[], batchId?: string): number {
+    const deleted = this.#transact(() => this.#prepared.tombstones.add(keys, batchId))
     this.#count -= deleted
     this.#removedTotal += deleted
     return deleted
@@ -287,7 +287,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     const probe = createProbe(this.#init)
     try {
       this.#transact(() => {
-        this.#insertOne(probe)
+        insertMessage(this.#prepared.insert, probe)
         this.#database.prepare('DELETE FROM messages WHERE hash = ?').run(probe.hash)
       })
       this.#onStored()
@@ -315,11 +315,11 @@ export class SqliteArchive extends BatchingArchive implements Archive {
 
   /** @returns for each insertion, which of its messages were new */
   #write(batch: readonly Insertion[]): readonly (readonly boolean[])[] {
+    const { tombstones, insert } = this.#prepared
     const areNew = batch.map(({ messages, marks }) => {
-      this.#setMarks(marks)
+      setMarks(this.#database, marks)
       return messages.map(
-        (message) =>
-          this.#prepared.tombstones.find(message.hash) === undefined && this.#insertOne(message) > 0
+        (message) => tombstones.find(message.hash) === undefined && insertMessage(insert, message)
       )
     })
     this.#count += areNew.flat().filter(Boolean).length
@@ -351,39 +351,6 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     this.#file.limitLog(this.#prepared.space.maxLogBytes)
     this.#exceeded.forEach((limit) => this.#init.onDeleted?.(limit))
     return result
-  }
-
-  #insertOne({
-    hash,
-    timestamp,
-    receivedTime,
-    digest,
-    pubsubTopic,
-    contentTopic,
-    encoded
-  }: ArchivedMessage): number {
-    const result = this.#prepared.insert.run(
-      hash,
-      timestamp,
-      receivedTime,
-      digest,
-      pubsubTopic,
-      contentTopic,
-      encoded
-    )
-    return Number(result.changes)
-  }
-
-  #setMarks(marks: Marks): void {
-    for (const [key, change] of marks) {
-      const value = typeof change === 'function' ? change(this.getMark(key)) : change
-      if (value === undefined) {
-        this.#database.prepare('DELETE FROM marks WHERE key = ?').run(key)
-      } else {
-        const sql = 'INSERT OR REPLACE INTO marks (key, value) VALUES (?, ?)'
-        this.#database.prepare(sql).run(key, value)
-      }
-    }
   }
 
   #deleteOldest(count: number, limit: keyof Retention): void {

@@ -1,5 +1,7 @@
-import { DatabaseSync } from 'node:sqlite'
+import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import type { ServiceNodeError } from '../errors.ts'
+import type { Mark, Marks } from './archive.ts'
+import type { ArchivedMessage } from './archived-message.ts'
 import { toDatabaseError } from './database-errors.ts'
 import { toInUseError } from './sqlite-lock.ts'
 
@@ -31,6 +33,9 @@ const SCHEMA = `
 export const MARKS = `
   CREATE TABLE IF NOT EXISTS marks (key TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT, WITHOUT ROWID
 `
+
+export const INSERT = `INSERT INTO messages (hash, timestamp, received_time, digest, pubsub_topic, content_topic, message)
+  VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (hash) DO NOTHING`
 
 /**
  * With FULL, a commit returns only when it is on disk, so acknowledged messages survive a crash or a power failure.
@@ -71,6 +76,28 @@ export function openDatabase(file: string): DatabaseSync {
   } catch (error) {
     database.close()
     throw error
+  }
+}
+
+/** Runs the prepared {@link INSERT}, and returns whether the message is new. */
+export function insertMessage(insert: StatementSync, message: ArchivedMessage): boolean {
+  const { hash, timestamp, receivedTime, digest, pubsubTopic, contentTopic, encoded } = message
+  const values = [hash, timestamp, receivedTime, digest, pubsubTopic, contentTopic, encoded]
+  return insert.run(...values).changes > 0
+}
+
+export function readMark(database: DatabaseSync, key: string): Mark {
+  return database.prepare('SELECT value FROM marks WHERE key = ?').get(key)?.value as Mark
+}
+
+export function setMarks(database: DatabaseSync, marks: Marks): void {
+  for (const [key, change] of marks) {
+    const value = typeof change === 'function' ? change(readMark(database, key)) : change
+    if (value === undefined) {
+      database.prepare('DELETE FROM marks WHERE key = ?').run(key)
+    } else {
+      database.prepare('INSERT OR REPLACE INTO marks (key, value) VALUES (?, ?)').run(key, value)
+    }
   }
 }
 

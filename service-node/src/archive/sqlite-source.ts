@@ -8,7 +8,6 @@ import { COLUMNS, KEYS_SQL, type Key, type MessageSource, NOT_OF_A_NODE } from '
 import { backUp, findSource, isOfNode } from './sqlite-backup.ts'
 import { readHeader } from './sqlite-file.ts'
 import { SCHEMA_VERSION } from './sqlite-schema.ts'
-import { fromTombstone, LIST_TOMBSTONES, type Tombstone, toTombstoneKey } from './tombstones.ts'
 
 const BUSY_TIMEOUT_MS = 10_000
 
@@ -76,11 +75,10 @@ export class SqliteSource implements MessageSource {
     })
   }
 
-  readRemoved(after: Key | undefined, limit: number): Key[] {
+  /** Only for marks. Returns no rows if the file has no table for them. */
+  select<Row>(sql: string, values: readonly (string | number)[]): Row[] {
     const hasMarks = this.#read(FIND_MARKS, (table) => table.get() !== undefined)
-    const start = toTombstoneKey(after?.hash ?? new Uint8Array())
-    const rows = hasMarks ? this.#read(LIST_TOMBSTONES, (list) => list.all(start, limit)) : []
-    return (rows as unknown as Tombstone[]).map(fromTombstone)
+    return hasMarks ? this.#read(sql, (statement) => statement.all(...values) as Row[]) : []
   }
 
   close(): void {

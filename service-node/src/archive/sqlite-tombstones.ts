@@ -3,6 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { warnOnce } from '../input/text.ts'
 import type { Mark, RemovalSummary } from './archive.ts'
 import type { Key } from './message-source.ts'
+import { appendBatch, LOG_END_KEY } from './removal-log.ts'
+import { setMarks } from './sqlite-schema.ts'
 import {
   addToSummary,
   decodeSummary,
@@ -38,7 +40,7 @@ export class SqliteTombstones {
   }
 
   /** Overwrites messages and adds their tombstones. Returns how many it has deleted. */
-  add(keys: readonly Key[]): number {
+  add(keys: readonly Key[], batchId?: string): number {
     const setMark = this.#database.prepare('INSERT OR REPLACE INTO marks VALUES (?, ?)')
     const deleteMessage = this.#database.prepare('DELETE FROM messages WHERE hash = ?')
     let deleted = 0
@@ -52,6 +54,9 @@ export class SqliteTombstones {
       this.#database.exec('PRAGMA secure_delete = FAST')
     }
     setMark.run(SUMMARY_KEY, addToSummary(this.#read(SUMMARY_KEY), keys, deleted))
+    if (batchId !== undefined) {
+      setMarks(this.#database, appendBatch(this.#read(LOG_END_KEY), batchId, keys))
+    }
     return deleted
   }
 

@@ -1,22 +1,18 @@
 // A removed message leaves a tombstone: a mark whose key has its hash, and whose value is its timestamp. Marks need no further
 // rights in PostgreSQL, and earlier releases ignore those that they do not know.
 import { fromHex, toHex } from 'waku-light/message'
-import type { Mark, RemovalSummary } from './archive.ts'
+import type { Mark, RemovalSummary, Tables } from './archive.ts'
 import type { Key } from './message-source.ts'
 
 export const TOMBSTONE_PREFIX = 'removed/'
 
-/** Selects tombstones older than a parameter. The bounds are letters, because many collations of PostgreSQL ignore a slash. */
-export const IS_OLDER_TOMBSTONE = `key > 'removed' AND key < 'removee' AND value < ?`
+/**
+ * Selects the tombstones and the marks of the removal log that are older than a parameter. The bounds are letters, because many
+ * collations of PostgreSQL ignore a slash.
+ */
+export const IS_OLDER_TOMBSTONE = `key > 'removed' AND key < 'removf' AND value < ?`
 
-/** Reads the tombstones that follow a key, up to a limit. */
-export const LIST_TOMBSTONES = `SELECT key, value FROM marks WHERE key > ? AND key < 'removee' ORDER BY key LIMIT ?`
-
-/** A row of {@link LIST_TOMBSTONES}. */
-export interface Tombstone {
-  readonly key: string
-  readonly value: Uint8Array
-}
+const LIST = `SELECT key, value FROM marks WHERE key > ? AND key < 'removee' ORDER BY key LIMIT ?`
 
 /** The mark from which a running node learns that another process has removed messages. */
 export const SUMMARY_KEY = 'removals'
@@ -28,8 +24,18 @@ export function toTombstoneKey(hash: Uint8Array): string {
   return TOMBSTONE_PREFIX + toHex(hash)
 }
 
-export function fromTombstone({ key, value }: Tombstone): Key {
-  return { hash: fromHex(key.slice(TOMBSTONE_PREFIX.length)), timestamp: decodeTime(value) ?? 0n }
+/** Returns the removed messages that follow one, in the order of their hashes. */
+export async function readTombstones(
+  tables: Tables,
+  after: Key | undefined,
+  limit: number
+): Promise<Key[]> {
+  const start = toTombstoneKey(after?.hash ?? new Uint8Array())
+  const rows = await tables.select<{ key: string; value: Uint8Array }>(LIST, [start, limit])
+  return rows.map(({ key, value }) => ({
+    hash: fromHex(key.slice(TOMBSTONE_PREFIX.length)),
+    timestamp: decodeTime(value) ?? 0n
+  }))
 }
 
 export function encodeTime(timestamp: bigint): Buffer {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { unwrap } from 'waku-light/internal'
 import type { Budget } from '../access/budget.ts'
 import { errorMessage } from '../errors.ts'
-import { toAddressList, toMultiaddr, toPeerAddress } from '../input/addresses.ts'
+import { toMultiaddr, toPeerAddress } from '../input/addresses.ts'
 import { toPath } from '../input/locations.ts'
 import { decodeText, toList } from '../input/text.ts'
 import type { RateLimit } from '../limits/rate-limiter.ts'
@@ -67,7 +67,10 @@ export function parseCommand(args: string[]): Command {
     shardCount: integer('shard-count', 1024),
     database: values.database,
     peers: toAddresses('peer', values.peer, toPeerAddress),
+    changeNetwork: values['change-network'],
+    ignorePeerRemovals: values['ignore-peer-removals'],
     standalone: values.standalone,
+    open: values.open,
     applications: values.application,
     origins: values.origin,
     requireContentTopics: values['require-content-topics'],
@@ -141,7 +144,7 @@ function toAddresses(
   toAddress: typeof toPeerAddress
 ): string[] | undefined {
   try {
-    return texts && toAddressList(`--${name}`, texts).map((text) => toAddress(`--${name}`, text))
+    return texts && toList(`--${name}`, texts).map((text) => toAddress(`--${name}`, text))
   } catch (error) {
     throw new UsageError(errorMessage(error))
   }

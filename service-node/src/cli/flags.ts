@@ -15,7 +15,10 @@ const DEFINITIONS = {
   'shard-count': { type: 'string' },
   database: { type: 'string' },
   peer: { type: 'string', multiple: true },
+  'change-network': { type: 'boolean' },
+  'ignore-peer-removals': { type: 'boolean' },
   standalone: { type: 'boolean' },
+  open: { type: 'boolean' },
   application: { type: 'string', multiple: true },
   origin: { type: 'string', multiple: true },
   'require-content-topics': { type: 'boolean' },
@@ -87,9 +90,12 @@ const ALWAYS_ON = ['relay', 'lightpush', 'filter', 'store', 'websocket-support']
 export function parseFlags(
   given: readonly string[]
 ): ReturnType<typeof parseArgs<{ options: typeof DEFINITIONS }>>['values'] {
-  const args = cleanFlags(given)
-    .filter((word) => !/^--(standalone|sync|require-content-topics)=false\s*$/.test(word))
-    .map((word) => word.replace(/^(--standalone|--sync|--require-content-topics)=true\s*$/, '$1'))
+  const args = cleanFlags(given).flatMap((word) => {
+    const [, name = '', value] = /^--([a-z-]+)=(true|false)\s*$/.exec(word) ?? []
+    const isSwitch =
+      Object.hasOwn(DEFINITIONS, name) && DEFINITIONS[name as Name].type === 'boolean'
+    return !isSwitch ? word : value === 'true' ? `--${name}` : []
+  })
   try {
     return parseArgs({ args, options: DEFINITIONS, allowPositionals: false }).values
   } catch (error) {

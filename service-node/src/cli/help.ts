@@ -14,6 +14,7 @@ const {
 export const HELP = `Usage: waku-light-service-node [options]
        waku-light-service-node backup --database <file> --to <file>
        waku-light-service-node copy --database <file|url> --to <file|url>
+       waku-light-service-node import --database <file|url> <file of JSON lines>
        waku-light-service-node remove --database <file|url> <message hash|message.anchor>...
 
 A Waku service node (relay, light push, store, filter) for development, testing and serving your
@@ -29,6 +30,8 @@ Network
   --shard-count <n>               number of shards in the network; turns on autosharding
   --peer <multiaddr|url>          peer to stay connected to, such as wss://node2.example/waku;
                                   may be repeated
+  --ignore-peer-removals          keep the messages that are removed at --peer nodes
+                                  (default: remove them here too)
   --standalone                    accept pushes even if there is no relay peer
   --key-file <file>               the node's private key; created if missing
                                   (default: a new key on every start)
@@ -38,13 +41,16 @@ Network
 Archive
   --database <file|url>           SQLite file for a single node, or a postgres:// URL that
                                   several nodes can share (default: in memory)
+  --change-network                start once with another cluster id or shard count than the
+                                  database has; clients may no longer find its messages
   --retention-hours <n>           how many hours to keep messages, or 'unlimited'
                                   (default: unlimited with --database, otherwise ${MEMORY_RETENTION.maxAgeMs / 3_600_000})
   --retention-count <n>           maximum number of messages to keep, or 'unlimited'
                                   (default: unlimited with --database, otherwise ${MEMORY_RETENTION.maxCount})
   --retention-bytes <size>        maximum database size on disk, such as 10GB (default: unlimited)
 
-Access (unrestricted by default)
+Access (a node that listens beyond localhost or trusts a proxy needs --application or --open)
+  --open                          let anyone store and read anything
   --application <name>            serve only content topics that start with /<name>/;
                                   may be repeated
   --origin <url>                  allow only web pages from this origin, such as

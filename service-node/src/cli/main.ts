@@ -33,6 +33,12 @@ export async function main(args: string[], options: ServiceNodeOptions = {}): Pr
       process.stdout.write(`${result}\n`)
       return
     }
+    if (args[0]?.trim() === 'import') {
+      const { runImport } = await import('./import.ts')
+      const result = await runImport(args.slice(1), (line) => process.stderr.write(`${line}\n`))
+      process.stdout.write(`${result}\n`)
+      return
+    }
     if (args[0]?.trim() === 'remove') {
       process.stdout.on('error', () => {}) // A pipe that closes early must not stop a removal halfway.
       await runRemove(args.slice(1), (line) => process.stdout.write(`${line}\n`))

@@ -21,7 +21,7 @@ again. Nodes that use the database can keep running.
 
 Specify each message by its hash, its anchor (the 64-character id that your app reads from
 message.anchor), or a URL that contains the anchor. An anchor also blocks a message that hasn't
-arrived yet.
+arrived yet. In a list, lines that start with # or // are skipped.
 
   --content-topic <topic>   select all messages on this topic
   --since <time>            select only messages at or after this time, such as 2027-01-03T10:00Z
@@ -31,7 +31,7 @@ arrived yet.
 Times are written as for waku-light history: 2h, 2027-01-03 or '2027-01-03 10:00 UTC'. Without a
 zone, a time is in this computer's time zone.
 
-A removal cannot be undone and applies only to this database.`
+A removal cannot be undone. Our nodes that name this database's node with --peer repeat it.`
 
 const FLAG_NAMES: Readonly<Record<string, string>> = {
   contentTopic: '--content-topic',
@@ -78,8 +78,8 @@ export async function runRemove(
   const selection = select(positionals, range)
   const isByTopic = 'contentTopic' in selection
   const dryRun = isByTopic && values.yes !== true
-  const { openRemovals } = await import('../archive/open-removals.ts')
-  const removals = await openRemovals(toDatabase(database))
+  const { openBesideNode } = await import('../archive/open-beside-node.ts')
+  const removals = await openBesideNode(toDatabase(database))
   try {
     const hashes = isByTopic ? [] : [...selection.hashes.keys()]
     const tombstones = await removals.findRemoved(hashes.map((hex) => fromHex(hex)))

@@ -51,6 +51,28 @@ export function toRestrictions(
   }
 }
 
+/** @throws an {@link InvalidArgumentError} if others can reach the node, and nothing says who may use it */
+export function assertGuarded(options: ResolvedOptions): void {
+  const { listen, trustedProxies, open, applications, authorize, validate } = options
+  const isExposed = !listen.every(isLoopback)
+  if (
+    (isExposed || trustedProxies.length > 0) &&
+    !(open || applications || authorize || validate)
+  ) {
+    throw new InvalidArgumentError(
+      isExposed ? 'listen' : 'trustedProxies',
+      'lets others reach this node, but anyone could store and read anything on it. Restrict it as in docs/deploying.md: ' +
+        '--application my-app --require-content-topics --budget-messages 10000/12h --budget-bytes 60MB/12h ' +
+        '(in the API, set `applications`, `authorize` or `validate`). To serve everyone, pass --open (`open: true`)'
+    )
+  }
+}
+
+/** A multiaddr in its canonical form. */
+function isLoopback(address: string): boolean {
+  return /^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address)
+}
+
 function toItems(parameter: string, given: readonly string[] | undefined): string[] | undefined {
   if (given === undefined) {
     return undefined

@@ -8,12 +8,14 @@ import { errorMessage } from '../errors.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Logger } from '../logger.ts'
 import type { ResolvedOptions } from '../options.ts'
+import type { PeerRemovals } from '../resume/peer-removals.ts'
 import { filter } from './filter.ts'
 import { lateArrivals } from './late-arrivals.ts'
 import type { LightPushConfig } from './light-push.ts'
 import { lightPush2 } from './light-push-2.ts'
 import { lightPush3 } from './light-push-3.ts'
 import { metadata } from './metadata.ts'
+import { removals } from './removals.ts'
 import type { Service } from './service.ts'
 import { storeBeta2 } from './store-beta2.ts'
 import { storeBeta4 } from './store-beta4.ts'
@@ -25,12 +27,13 @@ export interface ServicesInit extends Pick<LightPushConfig, 'serves' | 'publish'
   readonly access: Access
   readonly archive: Archive
   readonly subscriptions: FilterSubscriptions
+  readonly peerRemovals: PeerRemovals
 }
 
 /** Creates the services for all request-response protocols of the node. */
 export function createServices(options: ResolvedOptions, init: ServicesInit): readonly Service[] {
   const { clusterId, shards, rateLimits, logger } = options
-  const { access, archive, subscriptions } = init
+  const { access, archive, subscriptions, peerRemovals } = init
   const publish = reportFailures(init.publish, logger)
   const serves = (pubsubTopic: string): boolean => {
     const isServed = init.serves(pubsubTopic)
@@ -67,6 +70,7 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
     storeBeta4(storeConfig),
     storeBeta2(storeConfig),
     lateArrivals(archive, access, rateLimits.store),
+    removals(archive, access, (peerId) => peerRemovals.noteNews(peerId), rateLimits.store),
     filter({ limits: options.filter, rateLimits: rateLimits.filter, subscriptions, serves, access })
   ]
 }

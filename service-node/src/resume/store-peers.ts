@@ -92,11 +92,13 @@ export class StorePeers implements PeerPool {
     )
   }
 
+  ofKind(kind: PeerKind): readonly ServicePeer[] {
+    return this.candidates().filter(({ peerId }) => this.#stores.get(peerId) === kind)
+  }
+
   /** Returns the configured peers of one kind. */
   configured(kind: PeerKind): readonly ServicePeer[] {
-    return this.candidates().filter(
-      ({ peerId }) => this.#configured.has(peerId) && this.#stores.get(peerId) === kind
-    )
+    return this.ofKind(kind).filter(({ peerId }) => this.#configured.has(peerId))
   }
 
   get hasSibling(): boolean {

@@ -1,0 +1,33 @@
+// What a node records about itself in its database, for its next start and for the command `import`. Each is a mark in JSON.
+import type { ResolvedOptions } from '../options.ts'
+import type { Retention, Tables } from './archive.ts'
+
+export const NETWORK_KEY = 'network 1'
+export const LIMITS_KEY = 'limits 1'
+
+export interface Network {
+  readonly clusterId: number
+  /** Undefined if the operator has only listed shards. */
+  readonly shardCount?: number | undefined
+}
+
+/** The options of the node that has started last. JSON has null for a limit that is `Infinity`. */
+export interface Limits
+  extends Pick<ResolvedOptions, 'network' | 'shards' | 'applications' | 'maxMessageBytes'> {
+  readonly retention: { readonly [Name in keyof Retention]: number | null }
+}
+
+export function toLimits(options: ResolvedOptions): Limits {
+  const { network, shards, applications, maxMessageBytes, retention } = options
+  return { network, shards, applications, maxMessageBytes, retention }
+}
+
+export function encodeSetting(value: Network | Limits): Buffer {
+  return Buffer.from(JSON.stringify(value))
+}
+
+export async function readSetting<T>(tables: Tables, key: string): Promise<T | undefined> {
+  const sql = 'SELECT value FROM marks WHERE key = ?'
+  const [row] = await tables.select<{ value: Uint8Array }>(sql, [key])
+  return row && (JSON.parse(Buffer.from(row.value).toString()) as T)
+}
