@@ -67,6 +67,7 @@ describe('a restricted node', () => {
   it('tells authorize who asks for what, with the address behind a proxy', async () => {
     const asked: AccessRequest[] = []
     const { client, address, make, send } = await start({
+      open: true,
       trustedProxies: ['127.0.0.1'],
       authorize: (request) => asked.push(request) === 0
     })
@@ -272,6 +273,7 @@ describe('a restricted node', () => {
 
     it('counts bytes for each IPv6 network behind a proxy', async () => {
       const { address, make, send } = await start({
+        open: true,
         trustedProxies: ['127.0.0.1'],
         budget: { bytes: 160_000 }
       })

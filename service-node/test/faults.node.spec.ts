@@ -73,8 +73,12 @@ describe('a fault that the operator must act on', () => {
       (rig) => rig.upgrade({ origin: 'https://b.example' })
     ],
     ['add its address with --trusted-proxy', {}, (rig) => rig.upgrade(forwarded)],
-    ['--trusted-proxy', { trustedProxies: ['10.0.0.1'] }, (rig) => rig.upgrade(forwarded)],
-    ['set X-Forwarded-For', { trustedProxies: ['127.0.0.1'] }, (rig) => rig.upgrade()],
+    [
+      '--trusted-proxy',
+      { open: true, trustedProxies: ['10.0.0.1'] },
+      (rig) => rig.upgrade(forwarded)
+    ],
+    ['set X-Forwarded-For', { open: true, trustedProxies: ['127.0.0.1'] }, (rig) => rig.upgrade()],
     ['--light-push-rate-limit', { rateLimits: { lightPush: ONCE } }, (rig) => rig.send()],
     ['--store-rate-limit', { rateLimits: { store: ONCE } }, (rig) => query(rig.client, rig.tcp)],
     ['--filter-rate-limit', { rateLimits: { filter: ONCE } }, (rig) => rig.subscribe('a')],
@@ -128,7 +132,7 @@ describe('a fault that the operator must act on', () => {
   }
 
   it('is not seen in a proxy that is set up well', async () => {
-    const { upgrade, faults } = await start({ trustedProxies: ['127.0.0.1'] })
+    const { upgrade, faults } = await start({ open: true, trustedProxies: ['127.0.0.1'] })
     expect([await upgrade(forwarded), faults()]).to.deep.equal([101, []])
   })
 

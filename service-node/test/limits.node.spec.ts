@@ -91,6 +91,7 @@ describe('limits', () => {
 
   it('ignores the port in X-Forwarded-For', async () => {
     const node = await resources.node({
+      open: true,
       trustedProxies: ['127.0.0.1'],
       maxConnectionsPerAddress: 1
     })
@@ -176,7 +177,7 @@ describe('limits', () => {
 
   it('takes the address of a client from a header if the proxy is trusted', async () => {
     const limits = { maxConnectionsPerAddress: 1 }
-    const node = await start({ ...limits, trustedProxies: ['10.0.0.0/8', '127.0.0.1'] })
+    const node = await start({ ...limits, open: true, trustedProxies: ['10.0.0.0/8', '127.0.0.1'] })
     expect(await upgrade(node, '192.0.2.1')).to.equal(101)
     expect(await upgrade(node, '192.0.2.2')).to.equal(101)
     expect(await upgrade(node, '192.0.2.2')).to.equal(429)
@@ -199,6 +200,7 @@ describe('limits', () => {
     const perSecond = (count: number) => ({ count, periodMs: 1000 })
     const node = await start({
       now: () => NOW,
+      open: true,
       trustedProxies: ['127.0.0.1'],
       rateLimits: { lightPush: { perService: perSecond(10), perAddress: perSecond(4) } }
     })
@@ -222,6 +224,7 @@ describe('limits', () => {
     const perAddress = { count: 1, periodMs: 1000 }
     const node = await start({
       now: () => NOW,
+      open: true,
       trustedProxies: ['127.0.0.1'],
       rateLimits: { lightPush: { perAddress } }
     })

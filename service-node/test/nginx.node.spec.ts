@@ -26,6 +26,7 @@ describe('the nginx sample of the guide', () => {
     const service = await resources.node({
       listen: ['/ip4/127.0.0.1/tcp/0/ws'],
       standalone: true,
+      open: true,
       trustedProxies: ['127.0.0.1'],
       maxConnectionsPerAddress: 1,
       origins: ['https://app.example']

@@ -239,6 +239,7 @@ describe('a peer that is named by the URL of its clients', () => {
         peers: sites.map(({ url }) => url),
         applications: ['toychat'],
         origins: ['https://app.example'],
+        open: true,
         trustedProxies: ['127.0.0.1']
       }
       const nodes = [
