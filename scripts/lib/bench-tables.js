@@ -156,6 +156,17 @@ const TABLES = {
       oldMemory: "its peer's memory (MB)"
     }
   },
+  import: {
+    columns: {
+      database: 'database',
+      lines: 'lines',
+      seconds: 'time (s)',
+      memoryMb: "the command's peak memory (MB)",
+      failed: 'failed pushes',
+      median: 'a push, median (ms)',
+      p99: '99th percentile (ms)'
+    }
+  },
   outages: {
     columns: {
       peer: 'peer',
