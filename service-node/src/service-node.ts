@@ -5,7 +5,6 @@ import type { ImportOptions, ImportResult } from './archive/import-messages.ts'
 import { checkNetwork } from './archive/network.ts'
 import { openArchive } from './archive/open-archive.ts'
 import type { RemoveResult } from './archive/remove-messages.ts'
-import { encodeSetting, LIMITS_KEY, toLimits } from './archive/settings.ts'
 import { describeListenError, ServiceNodeError } from './errors.ts'
 import type { ImportedMessage } from './input/imported-message.ts'
 import { generateKey, loadKey } from './input/key-file.ts'
@@ -131,11 +130,7 @@ export async function createServiceNode(options: ServiceNodeOptions = {}): Promi
     resolved.privateKey ??
     (await (resolved.keyFile === undefined ? generateKey() : loadKey(resolved.keyFile)))
   const onDeleted = logRetention(resolved.retention, resolved.logger, faults)
-  const inspect = async (tables: Tables): Promise<Marks> =>
-    new Map([
-      ...(await checkNetwork(tables, resolved)),
-      [LIMITS_KEY, encodeSetting(toLimits(resolved))]
-    ])
+  const inspect = (tables: Tables): Promise<Marks> => checkNetwork(tables, resolved)
   const archive = await openArchive({ ...resolved, onDeleted, inspect })
   let running: RunningNode | undefined
   try {

@@ -6,6 +6,7 @@ import { waitFor } from '../../test/helpers/wait-for.ts'
 import { runCopy } from '../src/cli/copy.ts'
 import { runCli } from './helpers/cli.ts'
 import { newFile, onBothDatabases } from './helpers/databases.ts'
+import { failureOf } from './helpers/failure.ts'
 import { fillHistory } from './helpers/history.ts'
 import { recordLog } from './helpers/log.ts'
 import { Resources } from './helpers/resources.ts'
@@ -13,7 +14,7 @@ import { query } from './helpers/store.ts'
 
 const EIGHT = { clusterId: 66, shardCount: 8 }
 const SIXTEEN = { clusterId: 66, shardCount: 16 }
-const RIGHT_FLAGS = 'Start the node with --cluster-id 66 --shard-count 8'
+const RIGHT_FLAGS = '--cluster-id 66 --shard-count 8'
 
 const pubsubTopicOf = (contentTopic: string, { clusterId, shardCount } = EIGHT) =>
   toPubsubTopic(contentTopic, { clusterId, shards: [...Array(shardCount).keys()] })
@@ -26,6 +27,8 @@ const [STAYS, MOVES] = [true, false].map(
         (pubsubTopicOf(one) === pubsubTopicOf(one, SIXTEEN)) === stays
     )!
 ) as [string, string]
+
+const SHARD = Number(pubsubTopicOf(STAYS).at(-1))
 
 const resources = new Resources()
 
@@ -67,13 +70,18 @@ describe('the network of a database', () => {
           { clusterId: 66 },
           SIXTEEN,
           { ...EIGHT, clusterId: 0 },
-          { clusterId: 66, shards: [8] }
+          { clusterId: 66, shards: [0] },
+          { clusterId: 66, shards: [SHARD, 8] }
         ]
         for (const options of others) {
           const retention = { maxAgeMs: 1 }
           expect(await outcome(database, { ...options, retention })).to.include(`${RIGHT_FLAGS} (`)
         }
-        for (const options of [{ ...EIGHT, shards: [0] }, { clusterId: 66, shards: [7] }, EIGHT]) {
+        for (const options of [
+          { ...EIGHT, shards: [0] },
+          { clusterId: 66, shards: [SHARD] },
+          EIGHT
+        ]) {
           expect(await outcome(database, options)).to.equal('starts')
         }
         expect((await resources.node({ database, ...EIGHT })).messageCount()).to.equal(1)
@@ -93,9 +101,23 @@ describe('the network of a database', () => {
         const database = await newDatabase()
         await addOld(database, STAYS)
         await addOld(database, MOVES)
-        for (const options of [{ clusterId: 66 }, SIXTEEN, { ...EIGHT, clusterId: 0 }]) {
-          expect(await outcome(database, options)).to.include(RIGHT_FLAGS)
+        const others = [
+          { clusterId: 66 },
+          { clusterId: 66, shards: [0] },
+          { ...EIGHT, clusterId: 0 }
+        ]
+        for (const options of [SIXTEEN, ...others]) {
+          expect(await outcome(database, options)).to.include(`may be ${RIGHT_FLAGS}`)
         }
+        expect(await outcome(database, { clusterId: 66, shards: [SHARD] })).to.equal('starts')
+        expect(await outcome(database, EIGHT)).to.equal('starts')
+        expect(await outcome(database, SIXTEEN)).to.include(`with ${RIGHT_FLAGS}`)
+      })
+
+      it('does not lock out the right flags after a start with others that the messages fit', async () => {
+        const database = await newDatabase()
+        await addOld(database, STAYS)
+        expect(await outcome(database, SIXTEEN)).to.equal('starts')
         expect(await outcome(database, EIGHT)).to.equal('starts')
       })
 
@@ -114,6 +136,9 @@ describe('the network of a database', () => {
         const [source, database] = [await create(newFile(resources)), await newDatabase()]
         await runCopy(['--database', source, '--to', database], () => {})
         expect(await outcome(database, SIXTEEN)).to.include(RIGHT_FLAGS)
+        const other = await create(newFile(resources), SIXTEEN)
+        const error = await failureOf(runCopy(['--database', other, '--to', database], () => {}))
+        expect(error.message).to.include('--to is of another network')
       })
     },
     (server) => {
@@ -130,15 +155,22 @@ describe('the network of a database', () => {
     }
   )
 
-  it('lets an app that chooses its shards keep its flags, and add shards', async () => {
+  it('lets an app that chooses its shards keep its flags', async () => {
     const [counted, listed] = [newFile(resources), newFile(resources)]
     await addOld(counted, 'a topic without a shard', '/waku/2/rs/66/5')
     expect(await outcome(counted, { clusterId: 66 })).to.include(RIGHT_FLAGS)
     expect(await outcome(counted, EIGHT)).to.equal('starts')
-    await create(listed, { clusterId: 66, shards: [40] })
-    expect(await outcome(listed, { clusterId: 66, shards: [40, 41] })).to.equal('starts')
-    expect(await outcome(listed, { clusterId: 67, shards: [40] })).to.include('--cluster-id 66')
-    expect(await outcome(listed, { clusterId: 66 })).to.include('--cluster-id 66')
+    await addOld(listed, STAYS, '/waku/2/rs/66/0')
+    await addOld(listed, STAYS, '/waku/2/rs/66/1')
+    expect(await outcome(listed, { clusterId: 66, shards: [0, 1] })).to.equal('starts')
+  })
+
+  it('is the list of shards if there is no count', async () => {
+    const database = await create(newFile(resources), { clusterId: 66, shards: [SHARD + 1] })
+    for (const options of [{ shards: [0] }, { shards: [0, SHARD + 1] }, { shardCount: 16 }, {}]) {
+      const text = await outcome(database, { clusterId: 66, ...options })
+      expect(text).to.include(`with --cluster-id 66 --shard ${SHARD + 1} (`)
+    }
   })
 
   it('is named by the command [slow]', async () => {

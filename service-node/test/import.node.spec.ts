@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { text, toPubsubTopic } from 'waku-light/message'
+import { text, toPubsubTopic, toShard } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
 import type { ImportProgress, ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
@@ -117,6 +117,14 @@ describe('importing messages', () => {
     })
   })
 
+  it('keeps the limits of a node that has run, if a later start fails', async () => {
+    const database = await prepare(newFile(resources), { retention: { maxAgeMs: DAY_MS } })
+    const listen = [(await start(':memory:')).multiaddrs[0]!.replace(/\/p2p.*/, '')]
+    await failureOf(start(database, { listen }))
+    const { message } = await failureOf(importFile(database, toFile([GOOD])))
+    expect(message).to.include('--retention-hours')
+  })
+
   it('keeps the messages that `waku-light history --json` has decrypted encrypted [slow]', async () => {
     const [source, database] = [await start(newFile(resources)), newFile(resources)]
     const node = await start(database, { clusterId: 7, shardCount: 3 })
@@ -148,7 +156,12 @@ describe('importing messages', () => {
     const database = await prepare(newFile(resources))
     const [line = ''] = blocksOf('database', 'Import old posts', 'json')
     const seconds = Date.parse('2025-03-01T10:00Z') / 1000
-    const times = [seconds, seconds * 1000, `${seconds}000000000`, '2025-03-01 11:00:00+01']
+    const times = [
+      seconds + 0.0001,
+      seconds * 1000,
+      `${seconds}000000000`,
+      '2025-03-01 11:00:00+01'
+    ]
     const variants = [
       ...times.map((time) => ({ topic: contentTopic, time, text: 'First!', id: 1, payload: null })),
       { contentTopic, timestamp: times[2], time: '2020-01-01', payload: btoa('First!'), text: 'x' }
@@ -167,7 +180,9 @@ describe('importing messages', () => {
       [{ ...GOOD, time: undefined }, 'time must be'],
       [{ ...GOOD, time: '03/01/2025' }, 'time must be'],
       [{ ...GOOD, time: 1.7e18 }, 'time must be'],
-      [{ ...GOOD, time: '2h' }, 'before 2001'],
+      [{ ...GOOD, time: '2h' }, 'time must be'],
+      [{ ...GOOD, time: '1999-01-01' }, 'before 2001'],
+      [{ ...GOOD, payload: '' }, 'would replace the text'],
       [{ ...GOOD, time: Date.now() + DAY_MS }, 'in the future'],
       [{ ...GOOD, contentTopic: 'lobby' }, 'contentTopic must'],
       [{ ...GOOD, contentTopic: '/other/1/a/b' }, '--application'],
@@ -200,15 +215,13 @@ describe('importing messages', () => {
     expect(node.messageCount()).to.equal(0)
   })
 
-  it('takes the shard from the network of the database, and otherwise from the line', async () => {
-    const part = await start(await prepare(newFile(resources)), {
-      shardCount: undefined,
-      shards: [0, 1]
+  it('takes the shard from the line only without a shard count, and refuses one that is not served', async () => {
+    const part = await start(newFile(resources), {
+      shards: [(toShard(contentTopic, [...Array(8).keys()]) + 1) % 8]
     })
-    await part.import([GOOD])
-    await part.close()
+    expect((await failureOf(part.import([GOOD]))).message).to.include('does not serve')
     const listed = await start(newFile(resources), { shardCount: undefined, shards: [4, 5] })
-    expect((await failureOf(listed.import([GOOD]))).message).to.include('pubsubTopic must be')
+    await listed.import([{ ...GOOD, pubsubTopic: '/waku/2/rs/1/4' }])
     await listed.import([{ ...GOOD, pubsubTopic: '/waku/2/rs/1/5' }])
     const criteria = { pubsubTopic: `/waku/2/rs/${CLUSTER}/5` }
     expect(await (await storeOf(listed)).last(criteria, 9)).to.have.length(1)

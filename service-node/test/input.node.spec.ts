@@ -44,6 +44,7 @@ describe('input as people type it', () => {
     ],
     'a new database with a comment': [{ database: '"a.db" # daily' }, 'ends in a comment'],
     'a new key file with a comment': [{ keyFile: 'a.key #see /etc/keys' }, 'ends in a comment'],
+    'a comment right after a path': [{ database: 'a.db#daily' }, 'ends in a comment'],
     'a path that is commented out': [{ database: '# a.db' }, 'ends in a comment'],
     'applications that are all commented out': [{ applications: ['# a'] }, 'is empty'],
     'a public address without restrictions': [
@@ -106,6 +107,7 @@ describe('input as people type it', () => {
       [{ peers: [`"${A}", "${B}"\n`] }, { peers: [A, B] }],
       [{ trustedProxies: ['10.0.0.1, ::1'] }, { trustedProxies: ['10.0.0.1', '::1'] }],
       [{ retention: { maxAgeMs: undefined } }, {}],
+      [{ applications: ['a #not b'] }, { applications: ['a'] }],
       [{ applications: ['"/a/", b\r\n'] }, { applications: ['a', 'b'] }],
       [
         { tls: { cert: JSON.stringify(cert), key: key.replaceAll('\n', ' ') } },

@@ -635,7 +635,7 @@ describe('removing messages', () => {
         `not found: ${'f'.repeat(64)}`,
         'removed 3 messages'
       ])
-      expect((await remove(database, a!)).at(-1)).to.equal(
+      expect((await remove(database, `- ${a}\n- ${b}`)).at(-1)).to.equal(
         'nothing matched, so nothing was removed'
       )
     })
@@ -719,13 +719,15 @@ describe('removing messages', () => {
       for (const kept of [b, hexOf(rows[1]!), `https://app.example/~me/?post=${b}#top`]) {
         const comments = [`# ${kept}`, `\t#${kept}`, `// fine: ${kept}, ~~x~~`, `//${kept}`]
         for (const line of comments) {
-          for (const list of [`\ufeff${line}\r\n${a} # spam\r\n#\r\n${c}`, [a, line, c]]) {
+          for (const list of [`\ufeff${line}\r\n${a} # spam\r\n#\r\n${c}`, [a, c, line]]) {
             expect(await node.remove(list, { dryRun: true }), line).to.include({ count: 2 })
           }
         }
         const marked = [
           ...[' #', ' # not ', ' // ', '# ', ',#'].map((marker) => `${a}${marker}${kept}`),
-          ...['- # ', '* //', '; ', '-- '].map((marker) => marker + kept),
+          ...['- # ', '* //', '; ', '-- ', '-#', '(#', '`#', "'a', '#"].map(
+            (marker) => marker + kept
+          ),
           `- ~~${kept}~~ harmless`,
           `~${kept}~`,
           `~~[a post](${kept})~~`,
@@ -741,11 +743,14 @@ describe('removing messages', () => {
             .and.match(/comment|struck/)
         }
         // A shell has split an unquoted list into words.
-        for (const list of [[a, '#', kept], [a, '#harmless', kept], `# ${kept}`]) {
+        for (const list of [
+          ...['#', '#harmless', `#${c}`].map((word) => [a, word, kept]),
+          `# ${kept}`
+        ]) {
           expect((await failureOf(node.remove(list))).message).to.include('comment')
         }
       }
-      const markdown = `# Spam\n1. [#12](#post-${a})\n- [ ] app.example/~me/#/${c}`
+      const markdown = `# Spam\n1. [#12 by ~someone](#post-${a})\n- [ ] app.example/~me/#/${c}`
       expect(await node.remove(markdown)).to.include({ count: 2 })
       expect(await listHashes(node)).to.deep.equal([hexOf(rows[1]!)])
     })

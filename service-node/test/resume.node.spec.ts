@@ -226,7 +226,12 @@ describe('resume', () => {
         toEntry(good)
       ]
     }))
-    const node = await start({ database, shards: [0, 1], maxMessageBytes: 1_000 })
+    const node = await start({
+      database,
+      shards: [0, 1],
+      changeNetwork: true,
+      maxMessageBytes: 1_000
+    })
     await liar.dial(node)
     expect(await node.resumed).to.include({ status: 'done', added: 1 })
     const client = await resources.client()

@@ -3,14 +3,21 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { systemClock } from '../clock.ts'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
 import { isPostgresUrl } from '../input/locations.ts'
-import type { Archive, Mark } from './archive.ts'
+import type { Archive } from './archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { findMissing } from './find-stored.ts'
 import type { Key, MessageSource } from './message-source.ts'
 import { openArchive } from './open-archive.ts'
 import { PostgresSource } from './postgres-source.ts'
 import { readBatches, toSeenKey } from './removal-log.ts'
-import { encodeSetting, NETWORK_KEY, type Network, readSetting } from './settings.ts'
+import {
+  encodeSetting,
+  formatNetwork,
+  isSameNetwork,
+  NETWORK_KEY,
+  type Network,
+  readSetting
+} from './settings.ts'
 import { identify, isOfNode } from './sqlite-backup.ts'
 import { readHeader } from './sqlite-file.ts'
 import { SIDE_FILES } from './sqlite-lock.ts'
@@ -79,9 +86,7 @@ async function copy(
   onProgress: (progress: CopyProgress) => void
 ): Promise<CopyProgress> {
   const total = await reading(() => source.count())
-  const network = await reading(() => readSetting<Network>(source, NETWORK_KEY))
-  const keepOwn = (own: Mark): Mark => own ?? (network && encodeSetting(network))
-  await writing(() => target.insertAll([], new Map([[NETWORK_KEY, keepOwn]])))
+  await copyNetwork(source, target)
   const deleted = await copyRemovals(source, target)
   const progress = { total, done: 0, added: 0, removed: 0, deleted }
   onProgress({ ...progress })
@@ -104,6 +109,18 @@ async function copy(
   return progress
 }
 
+async function copyNetwork(source: MessageSource, target: Archive): Promise<void> {
+  const network = await reading(() => readSetting<Network>(source, NETWORK_KEY))
+  const own = await writing(() => readSetting<Network>(target, NETWORK_KEY))
+  if (network && own && !isSameNetwork(network, own)) {
+    const problem = `is of another network (${formatNetwork(own)}) than the source (${formatNetwork(network)}), so clients would not find the copies. Use the import command instead`
+    throw new InvalidArgumentError('--to', problem)
+  }
+  if (network && !own) {
+    await writing(() => target.insertAll([], new Map([[NETWORK_KEY, encodeSetting(network)]])))
+  }
+}
+
 /** Returns how many messages it has deleted from the target. */
 async function copyRemovals(source: MessageSource, target: Archive): Promise<number> {
   let deleted = 0
@@ -117,7 +134,8 @@ async function copyRemovals(source: MessageSource, target: Archive): Promise<num
   }
   let keys = await reading(() => readTombstones(source, undefined, BATCH_KEYS))
   while (keys.length > 0) {
-    deleted += await writing(() => target.remove(keys))
+    const { removedCount } = await writing(() => findMissing(target, keys))
+    deleted += removedCount === keys.length ? 0 : await writing(() => target.remove(keys))
     keys = await reading(() => readTombstones(source, keys.at(-1), BATCH_KEYS))
   }
   if (deleted > 0) {

@@ -8,7 +8,6 @@ import type { Awaitable, Removals, Tables } from './archive.ts'
 import { type ArchivedMessage, estimateDiskBytes } from './archived-message.ts'
 import { toDatabaseError } from './database-errors.ts'
 import { findMissing } from './find-stored.ts'
-import { NETWORK_KEY, type Network, readSetting } from './settings.ts'
 import { StagedMessages } from './staged-messages.ts'
 
 /** The result of {@link ServiceNode.import}. The three numbers add up to the number of messages that you passed. */
@@ -60,7 +59,7 @@ export async function importMessages(
   input: AsyncIterable<Named>,
   call: ImportCall
 ): Promise<ImportResult> {
-  const { signal, onProgress } = call
+  const { rules, signal, onProgress } = call
   let [checked, done, added, removed] = [0, 0, 0, 0]
   const using = async <T>(run: () => T | Promise<T>): Promise<T> => {
     try {
@@ -73,11 +72,6 @@ export async function importMessages(
         : toDatabaseError(`cannot import messages${progress}`, cause)
     }
   }
-  // A node that only lists shards may serve a part of a network that the database knows.
-  const saved = await using(() => readSetting<Network>(target, NETWORK_KEY))
-  const { network } = call.rules
-  const isPart = network.shardCount === undefined && saved?.clusterId === network.clusterId
-  const rules = { ...call.rules, network: isPart ? saved : network }
   const staged = new StagedMessages()
   try {
     for await (const [name, value] of input) {

@@ -3,10 +3,17 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { parsePubsubTopic, type Shard } from 'waku-light/internal'
 import { toShard } from 'waku-light/message'
 import type { ResolvedOptions } from '../options.ts'
-import type { Marks, Tables } from './archive.ts'
-import { encodeSetting, NETWORK_KEY, type Network, readSetting } from './settings.ts'
+import { type Marks, NO_MARKS, type Tables } from './archive.ts'
+import {
+  encodeSetting,
+  formatNetwork,
+  isSameNetwork,
+  NETWORK_KEY,
+  type Network,
+  readSetting
+} from './settings.ts'
 
-type Options = Pick<ResolvedOptions, 'network' | 'shards' | 'changeNetwork' | 'logger'>
+type Options = Pick<ResolvedOptions, 'network' | 'changeNetwork' | 'logger'>
 
 interface Sample extends Shard {
   /** One content topic stands for all that have its application and version. */
@@ -21,6 +28,7 @@ const NEWEST = `${SAMPLE} timestamp DESC, hash DESC LIMIT 200`
 
 /** The counts that are tried for a database without a record. With more, almost any shard would fit one of them by chance. */
 const USUAL_COUNTS = [8, 1, 2, 4, 16, 32, 64, 128, 256, 512, 1024, 3, 5, 6, 7, 9, 10, 12]
+const USUAL_SHARDS = USUAL_COUNTS.map((count) => [...Array(count).keys()])
 
 /**
  * Checks that a node would serve the messages of a database, and returns the mark that records its network.
@@ -28,44 +36,47 @@ const USUAL_COUNTS = [8, 1, 2, 4, 16, 32, 64, 128, 256, 512, 1024, 3, 5, 6, 7, 9
  * @throws an {@link InvalidArgumentError} that names the right flags
  */
 export async function checkNetwork(tables: Tables, options: Options): Promise<Marks> {
-  const { network, shards, changeNetwork, logger } = options
-  const record = new Map([[NETWORK_KEY, encodeSetting(network)]])
-  const saved = await readSetting<Network>(tables, NETWORK_KEY)
+  const { network, changeNetwork, logger } = options
+  const record = (isGuess: boolean): Marks =>
+    new Map([[NETWORK_KEY, encodeSetting({ ...network, isGuess })]])
   if (changeNetwork) {
-    logger.warn(network, 'the database now belongs to this network. Remove --change-network')
-    return record
+    const data = { network: formatNetwork(network) }
+    logger.warn(data, 'the database now belongs to this network. Remove --change-network')
+    return record(false)
   }
-  // With only `shards`, a node serves a part of the network that it finds.
-  const isWithin = ({ clusterId, shardCount }: Network): boolean =>
-    clusterId === network.clusterId &&
-    (network.shardCount === undefined
-      ? shards.every((shard) => shard < (shardCount ?? Infinity))
-      : network.shardCount === shardCount)
-  if (saved !== undefined && isWithin(saved)) {
-    return new Map()
+  const saved = await readSetting<Network>(tables, NETWORK_KEY)
+  if (saved !== undefined && isSameNetwork(saved, network)) {
+    return NO_MARKS
   }
   const samples = await readSamples(tables)
+  const fitting = samples.filter((one) => (network.isListed ? hasShard : finds)(network, one))
+  const servesPart = network.isListed === true && fitting.length > 0
   // A record without messages may be from a first start with the wrong flags.
-  if (saved?.shardCount !== undefined && samples.some((sample) => isIn(saved, sample))) {
-    throw refusal([saved])
+  if (saved !== undefined && samples.some((sample) => hasShard(saved, sample))) {
+    if (servesPart && network.shards.every((shard) => hasShard(saved, { ...network, shard }))) {
+      return NO_MARKS
+    }
+    if (!saved.isGuess || !samples.every((sample) => finds(network, sample))) {
+      throw refusal(`Start the node with ${formatNetwork(saved)}`)
+    }
   }
-  const fitting = samples.filter((sample) => isIn(network, sample))
   if (fitting.length === samples.length) {
-    return record
+    return record(samples.length > 0)
   }
-  const whole = findNetworks(samples)
-  if (whole.length > 0) {
-    throw refusal(whole)
+  const whole = guessNetworks(samples)
+  const guesses =
+    whole.length > 0 ? whole : samples.flatMap((one) => guessNetworks([one]).slice(0, 1))
+  const flags = [...new Set(guesses.map(formatNetwork))].slice(0, 4).join(', or ')
+  if (fitting.length === 0 || (whole.length > 0 && !servesPart)) {
+    throw refusal(`Start the node with its earlier flags, which may be ${flags}`)
   }
-  const parts = samples.flatMap((sample) => findNetworks([sample]).slice(0, 1))
-  if (fitting.length === 0) {
-    throw refusal(parts)
+  if (whole.length === 0) {
+    logger.warn(
+      { networks: flags },
+      'the database has messages of several networks, and clients only find those of this one. If it is the right one, start once with --change-network'
+    )
   }
-  logger.warn(
-    { networks: formatNetworks(parts) },
-    'the database has messages of several networks, and clients only find those of this one. If it is the right one, start once with --change-network'
-  )
-  return new Map()
+  return NO_MARKS
 }
 
 /** Reads the content topics of the oldest and the newest messages of each shard. */
@@ -88,42 +99,38 @@ async function readSamples(tables: Tables): Promise<Sample[]> {
   return samples
 }
 
-/** Returns the usual networks that have all these messages. */
-function findNetworks(samples: readonly Sample[]): Network[] {
-  return USUAL_COUNTS.map((shardCount) => ({
-    clusterId: samples[0]?.clusterId ?? 0,
-    shardCount
-  })).filter((network) => samples.every((sample) => isIn(network, sample)))
+/** Returns the usual networks in which clients find all these messages. */
+function guessNetworks(samples: readonly Sample[]): Network[] {
+  const clusterId = samples[0]?.clusterId ?? 0
+  return USUAL_SHARDS.map((shards) => ({ clusterId, shards })).filter((network) =>
+    samples.every((sample) => finds(network, sample))
+  )
 }
 
-/** A message whose shard follows from no usual count was put there by its app, and is found with any count that has this shard. */
-function isIn({ clusterId, shardCount }: Network, sample: Sample): boolean {
-  if (clusterId !== sample.clusterId || shardCount === undefined) {
-    return clusterId === sample.clusterId
-  }
-  const isChosen = (): boolean => !USUAL_COUNTS.some((count) => followsFrom(count, sample))
-  return followsFrom(shardCount, sample) || (sample.shard < shardCount && isChosen())
+/** If a message's shard follows from no usual count, its app has chosen the shard, and finds it in any network that has it. */
+function finds(network: Network, sample: Sample): boolean {
+  return (
+    hasShard(network, sample) &&
+    (followsFrom(network.shards, sample) || !USUAL_SHARDS.some((one) => followsFrom(one, sample)))
+  )
 }
 
-function followsFrom(shardCount: number, { contentTopic, shard }: Sample): boolean {
+function hasShard({ clusterId, shards }: Network, other: Shard): boolean {
+  return clusterId === other.clusterId && shards.includes(other.shard)
+}
+
+function followsFrom(shards: readonly number[], { contentTopic, shard }: Sample): boolean {
   try {
-    return toShard(contentTopic, [...Array(shardCount).keys()]) === shard
+    return toShard(contentTopic, shards) === shard
   } catch {
     return false // Only an app that chooses its shard can use such a topic.
   }
 }
 
-function refusal(networks: readonly Network[]): InvalidArgumentError {
+function refusal(cure: string): InvalidArgumentError {
   return new InvalidArgumentError(
     'database',
-    `has the messages of another network, which clients would not find. Start the node with ${formatNetworks(networks)} ` +
-      '(in the API, `clusterId` and `shardCount`). To keep your flags on purpose, start it once with --change-network (`changeNetwork`)'
+    `has the messages of another network, which clients would not find. ${cure} (in the API, \`clusterId\` and \`shardCount\`). ` +
+      'To keep your flags on purpose, start it once with --change-network (`changeNetwork`)'
   )
-}
-
-function formatNetworks(networks: readonly Network[]): string {
-  const flags = networks.map(
-    (one) => `--cluster-id ${one.clusterId} --shard-count ${one.shardCount}`
-  )
-  return [...new Set(flags)].slice(0, 4).join(', or ')
 }

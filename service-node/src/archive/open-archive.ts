@@ -25,7 +25,7 @@ export async function openArchive(init: ArchiveInit): Promise<Archive> {
     release ??= await claimDatabase(init.database)
     const marks = await init.inspect?.(archive)
     archive.applyRetention()
-    if (marks !== undefined) {
+    if (marks?.size) {
       await archive.insertAll([], marks).catch(() => {}) // On a full disk, the node still serves its history.
     }
     return archive

@@ -7,14 +7,28 @@ export const LIMITS_KEY = 'limits 1'
 
 export interface Network {
   readonly clusterId: number
-  /** Undefined if the operator has only listed shards. */
-  readonly shardCount?: number | undefined
+  /** All shards, among which clients divide the content topics. */
+  readonly shards: readonly number[]
+  /** Whether the operator has given shards but no count. They may be a part of a larger network. */
+  readonly isListed?: boolean
+  /** Whether the database had messages before this was recorded. They may fit other networks too. */
+  readonly isGuess?: boolean
 }
 
 /** The options of the node that has started last. JSON has null for a limit that is `Infinity`. */
 export interface Limits
   extends Pick<ResolvedOptions, 'network' | 'shards' | 'applications' | 'maxMessageBytes'> {
   readonly retention: { readonly [Name in keyof Retention]: number | null }
+}
+
+export function isSameNetwork(a: Network, b: Network): boolean {
+  return a.clusterId === b.clusterId && String(a.shards) === String(b.shards)
+}
+
+/** Returns the flags of a network. */
+export function formatNetwork({ clusterId, shards }: Network): string {
+  const isCounted = shards.every((shard, index) => shard === index)
+  return `--cluster-id ${clusterId} ${isCounted ? `--shard-count ${shards.length}` : `--shard ${shards.join()}`}`
 }
 
 export function toLimits(options: ResolvedOptions): Limits {

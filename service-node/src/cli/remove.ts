@@ -64,7 +64,9 @@ export async function runRemove(
   args: readonly string[],
   print: (line: string) => void
 ): Promise<void> {
-  const { values, positionals } = parseCommandFlags(args, FLAGS, USAGE, true)
+  // A Markdown list is not a flag.
+  const words = args.map((word) => word.replace(/^-(?=\s+\S)/, ' -'))
+  const { values, positionals } = parseCommandFlags(words, FLAGS, USAGE, true)
   if (values.help === true) {
     print(HELP)
     return

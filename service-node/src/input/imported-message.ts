@@ -8,7 +8,7 @@ import {
   parseTime,
   toNanoseconds
 } from 'waku-light/internal'
-import { toDate, toPubsubTopic, type WakuMessage } from 'waku-light/message'
+import { toDate, toShard, type WakuMessage } from 'waku-light/message'
 import { isOfApplications } from '../access/applications.ts'
 import { findRetentionStart } from '../archive/retention.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -89,6 +89,9 @@ export function toImported(
     meta: toBytes('meta', fields.meta),
     version: (fields.version || undefined) as number | undefined
   }
+  if (message.payload.length === 0 && fields.text) {
+    throw new InvalidArgumentError('payload', 'is empty, but would replace the text. Leave it out')
+  }
   assertMessage(message, rules.maxMessageBytes)
   const pubsubTopic = findPubsubTopic(contentTopic, fields.pubsubTopic, rules)
   if (!isOfApplications(contentTopic, rules.applications)) {
@@ -142,27 +145,30 @@ function parse(time: unknown): bigint {
   if (typeof time === 'bigint' || isDate(time)) {
     return toNanoseconds(time, 'time')
   }
-  // JSON rounds a number of nanoseconds.
-  const text = typeof time === 'string' || Number.isSafeInteger(time) ? String(time) : ''
+  // Seconds may have a fraction. A number of nanoseconds is refused, because JSON has rounded it.
+  const isSeconds = typeof time === 'number' && time >= 1e9 && time < 1e10
+  const exact = isSeconds ? Math.round(time * 1000) : time
+  const text = typeof exact === 'string' || Number.isSafeInteger(exact) ? String(exact) : ''
   try {
-    return parseTime('time', text, 0) // A duration such as 2h becomes 1970, which is refused.
+    const parsed = parseTime('time', text, 0)
+    if (parsed > 0n) {
+      return parsed // A duration such as 2h gives 0. It would be another time in each run.
+    }
   } catch {
-    const problem =
-      'must be a time such as "2025-03-01T10:00Z", or Unix time in whole seconds or milliseconds'
-    throw new InvalidArgumentError('time', problem)
+    // Its error suggests durations.
   }
+  const problem =
+    'must be a time such as "2025-03-01T10:00Z", or Unix time in seconds or milliseconds'
+  throw new InvalidArgumentError('time', problem)
 }
 
 function findPubsubTopic(contentTopic: string, given: unknown, rules: ImportRules): string {
-  const { clusterId, shardCount } = rules.network
-  if (shardCount !== undefined && shardCount > 1) {
-    return toPubsubTopic(contentTopic, { clusterId, shards: [...Array(shardCount).keys()] })
-  }
-  const { shards } = rules
-  const shard = shards.length === 1 ? shards[0] : parsePubsubTopic(String(given))?.shard
-  if (shard === undefined || !shards.includes(shard)) {
-    const problem = "must be one of the node's shards, because the node has no --shard-count"
-    throw new InvalidArgumentError('pubsubTopic', problem)
+  const { clusterId, shards, isListed } = rules.network
+  const chosen = isListed ? parsePubsubTopic(String(given))?.shard : undefined
+  // With one shard, a topic may have any form.
+  const shard = shards.length === 1 ? shards[0] : (chosen ?? toShard(contentTopic, shards))
+  if (shard === undefined || !rules.shards.includes(shard)) {
+    throw new Error(`the message belongs on shard ${shard}, which the node does not serve`)
   }
   return formatPubsubTopic({ clusterId, shard })
 }

@@ -13,7 +13,7 @@ const CONNECTION_STRING =
   /(^|[\s;?&])(host|hostaddr|server|dbname|database|user|password|service)\s*=|\w\w:\/\/|^[^/\\]{2,}:.*@|^postgres(ql)?\/\//i
 
 /** systemd and Docker leave a comment in the value of an environment file. */
-const COMMENT = /\s(#|\/\/)|^#\s/
+const COMMENT = /\s(#|\/\/|;)|#\s|\.\w+\W?#/
 
 /**
  * Returns a clean PostgreSQL URL, or the path of an SQLite file.

@@ -11,17 +11,28 @@ export interface Entry {
 /** A link can have commas of its own, so one only separates after an anchor or a hash, or before one of those or another link. */
 const SEPARATOR =
   /[\s"<>{}\\，、；]+|(?<=[\w-]{56}\W{0,3})[,;|]|[,;|](?=\W{0,3}(?:[\w-]{32}|[\w.-]{1,99}(?::\/|\.[a-z]+)\/|[/?#]))/
-/** The text of a link, and the number of a list item. */
-const MARKDOWN = /\[[^[\]]*\](?=\()|^[ \t]*\d{1,6}[.)](?=[ \t])/gm
+/** The text of a link. If the link is only a fragment, it gets a slash, so that it does not look like a comment. */
+const MARKDOWN_LABEL = /\[[^[\]]*\]\((?=(#)?)/g
+const ITEM_NUMBER = /^[ \t]*\d{1,6}[.)](?=[ \t])/gm
 /** An anchor or a hash, also inside a link. */
 const MESSAGE_ID = /[\w-]{56}/
 
 const COMMENT_LINE = /^[ \t\ufeff]*(?:#|\/\/).*/gm
-/** A comment that does not start its line, or is in another style. In a link, neither marker is next to a space. */
-const OTHER_COMMENT =
-  /(?:(?<=[\s,;|"])(?:[#＃]|\/\/)|(?:#|\/\/)(?=[ \t])|^[ \t]*(?:;|＃|--[ \t])).*|<!--[^]*?(?:-->|(?![^]))|(?<!\S)\/\*[^]*?(?:\*\/|(?![^]))/gm
+/** The comments that do not start their line, or are in another style. */
+const OTHER_COMMENT = new RegExp(
+  [
+    /(?<![\p{L}\d/][^\s,;|"']{0,8})(?:[#＃]|\/\/).*/u, // at the start of a word, unlike in a link
+    /(?:#|\/\/)[ \t].*/,
+    /^[ \t]*(?:;|--[ \t]).*/,
+    /<!--[^]*?(?:-->|(?![^]))/,
+    /(?<!\S)\/\*[^]*?(?:\*\/|(?![^]))/
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'gmu'
+)
 /** The rest of a line from where Markdown, a chat app or HTML strikes it through. */
-const STRUCK = /(?:~~|(?<![\w/:=.])~|<(?:s|del|strike)>)\s*.*/g
+const STRUCK = /(?:~~|(?<![\w/:=.])~(?=.*~(?![\w/]))|<(?:s|del|strike)>)\s*.*/g
 
 /**
  * Returns the entries of all lists, without their comments.
@@ -36,20 +47,21 @@ export function toEntries(lists: readonly unknown[]): Entry[] {
   return entries
 }
 
-function split(given: unknown): Entry[] {
+function split(given: unknown, index: number, lists: readonly unknown[]): Entry[] {
   if (typeof given !== 'string') {
     return [{ value: given, label: '' }]
   }
   const whole = unwrap(given)
   // If a shell has split the list into words, the end of the comment is unknown.
-  if (/^(#|\/\/)\S*$/.test(whole) && !MESSAGE_ID.test(whole)) {
-    const problem =
-      'has a # or // without the rest of its comment. Pass the list as one text, in quotes'
-    throw new InvalidArgumentError('the list', problem)
+  if (/^(#|\/\/)\S*$/.test(whole) && index < lists.length - 1) {
+    const problem = `may be part of a comment that starts with ${quote(whole)}. Pass the list as one text, in quotes`
+    throw new InvalidArgumentError(`the entry ${quote(String(lists[index + 1]))}`, problem)
   }
   const lines = whole.replace(COMMENT_LINE, '')
   assertNoEntry(lines.match(STRUCK), 'is struck through')
-  const plain = lines.replace(MARKDOWN, ' ')
+  const plain = lines
+    .replace(MARKDOWN_LABEL, (_, hash) => (hash ? ' /' : ' '))
+    .replace(ITEM_NUMBER, ' ')
   assertNoEntry(plain.match(OTHER_COMMENT), 'is in a comment')
   const values = toWords(plain.replace(OTHER_COMMENT, ' '))
   if (values.length === 0) {

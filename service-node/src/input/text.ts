@@ -19,8 +19,8 @@ export function warnOnce(text: string): void {
 /** A line that starts with `#`, or a comment of JavaScript. `//ip4/…` is how users of Git Bash write a multiaddr. */
 const COMMENT = /^[ \t\ufeff]*#.*|(?<!\S)\/\/(?!(ip|dns)\w*\/).*/gm
 
-/** A lone `#`, and the rest of its line. systemd and Docker leave such a comment in the value of an environment file. */
-const END_COMMENT = /(?<=[\s,;])#(?:[ \t].*)?$/gm
+/** A `#` and the rest of its line, unless that is one word. systemd and Docker leave such a comment in the value of an environment file. */
+const END_COMMENT = /(?<=[\s,;])#(?:\S*[ \t].*)?$/gm
 
 /** White space does not part an address from its peer id, because the key would then go unchecked. */
 const PEER_ID_GAP = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
