@@ -49,7 +49,7 @@ const MAX_PAUSE_MS = 1_000
 const POSTGRES_FACTOR = 1.5
 
 /**
- * Checks all messages, and then adds those that are new, oldest first. Leaves the database to its nodes for half of the time.
+ * Checks all messages, and then adds those that are new, oldest first. Leaves the database to its nodes for a third of the time.
  *
  * @throws an {@link InvalidArgumentError} that names the first bad message. Nothing is added then
  * @throws a {@link ServiceNodeError} `ERR_DATABASE` if the database fails, or the signal's reason. Earlier batches stay
@@ -92,7 +92,7 @@ export async function importMessages(
       removed += removedCount
       done += batch.length
       onProgress?.({ checked, done })
-      const pauseMs = areNew.length > 0 ? performance.now() - startedAtMs : 0
+      const pauseMs = areNew.length > 0 ? (performance.now() - startedAtMs) / 2 : 0
       await using(() => delay(Math.min(pauseMs, MAX_PAUSE_MS), undefined, { signal }))
     }
   } finally {

@@ -74,6 +74,7 @@ function openSqlite(path: string): BesideNode {
   try {
     // The journal mode stays as it is, so that a backup remains a backup.
     database.exec(`PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}; ${WRITE_SETTINGS}`)
+    database.exec('PRAGMA cache_size = -16000') // Otherwise a batch is written to the log several times.
     assertReadable(database)
     database.exec(MARKS)
   } catch (error) {

@@ -4,7 +4,7 @@ import { decodeWakuMessage, encodeWakuMessage } from 'waku-light/wire'
 import { type ArchivedMessage, toArchivedMessage } from './archived-message.ts'
 
 /** The transaction is never committed, and needs no journal. */
-const SCHEMA = `PRAGMA journal_mode = OFF; BEGIN;
+const SCHEMA = `PRAGMA journal_mode = OFF; PRAGMA cache_size = -16000; BEGIN;
   CREATE TABLE staged (timestamp INTEGER, hash BLOB, name TEXT, topic TEXT, encoded BLOB, UNIQUE (timestamp, hash))`
 
 /** A node cannot write to SQLite while a batch is inserted, so a batch is small. */
