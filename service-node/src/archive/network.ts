@@ -63,6 +63,7 @@ export async function checkNetwork(tables: Tables, options: Options): Promise<Ma
   if (fitting.length === samples.length) {
     return record(samples.length > 0)
   }
+  // If one network has all the messages, these flags are wrong. Otherwise it is enough that they fit some.
   const whole = guessNetworks(samples)
   const guesses =
     whole.length > 0 ? whole : samples.flatMap((one) => guessNetworks([one]).slice(0, 1))
