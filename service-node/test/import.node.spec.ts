@@ -7,6 +7,7 @@ import { text, toPubsubTopic, toShard } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
 import type { ImportProgress, ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
+import { collect } from '../../test/helpers/collect.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { runImport } from '../src/cli/import.ts'
 import { CLI, ROOT, runCli } from './helpers/cli.ts'
@@ -55,7 +56,7 @@ async function storeOf(node: ServiceNode) {
 }
 
 const read = async (node: ServiceNode) =>
-  Array.fromAsync((await storeOf(node)).query({ contentTopics: [contentTopic] }, { codec: text() }))
+  collect((await storeOf(node)).query({ contentTopics: [contentTopic] }, { codec: text() }))
 
 describe('importing messages', () => {
   afterEach(() => resources.release())

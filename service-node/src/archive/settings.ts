@@ -1,5 +1,4 @@
 // What a node records about itself in its database, for its next start and for the command `import`. Each is a mark in JSON.
-import type { ResolvedOptions } from '../options.ts'
 import type { Retention, Tables } from './archive.ts'
 
 export const NETWORK_KEY = 'network 1'
@@ -16,8 +15,11 @@ export interface Network {
 }
 
 /** The options of the node that has started last. JSON has null for a limit that is `Infinity`. */
-export interface Limits
-  extends Pick<ResolvedOptions, 'network' | 'shards' | 'applications' | 'maxMessageBytes'> {
+export interface Limits {
+  readonly network: Network
+  readonly shards: readonly number[]
+  readonly applications?: readonly string[] | undefined
+  readonly maxMessageBytes: number
   readonly retention: { readonly [Name in keyof Retention]: number | null }
 }
 
@@ -31,7 +33,8 @@ export function formatNetwork({ clusterId, shards }: Network): string {
   return `--cluster-id ${clusterId} ${isCounted ? `--shard-count ${shards.length}` : `--shard ${shards.join()}`}`
 }
 
-export function toLimits(options: ResolvedOptions): Limits {
+/** Leaves out the other options, which may have a password. */
+export function toLimits(options: Limits): Limits {
   const { network, shards, applications, maxMessageBytes, retention } = options
   return { network, shards, applications, maxMessageBytes, retention }
 }

@@ -105,7 +105,7 @@ function toText({ text, version, decrypted }: Fields): Uint8Array<ArrayBuffer> {
     const problem = 'is missing from an encrypted message, whose text must not be published'
     throw new InvalidArgumentError('payload', problem)
   }
-  if (typeof text !== 'string' || !text.isWellFormed()) {
+  if (typeof text !== 'string' || /\p{Surrogate}/u.test(text)) {
     throw new InvalidArgumentError('text', 'must be a string of valid Unicode. Stringify an object')
   }
   return Buffer.from(text)
