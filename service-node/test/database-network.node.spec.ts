@@ -137,8 +137,16 @@ describe('the network of a database', () => {
         await runCopy(['--database', source, '--to', database], () => {})
         expect(await outcome(database, SIXTEEN)).to.include(RIGHT_FLAGS)
         const other = await create(newFile(resources), SIXTEEN)
-        const error = await failureOf(runCopy(['--database', other, '--to', database], () => {}))
-        expect(error.message).to.include('--to is of another network')
+        const old = newFile(resources)
+        await addOld(old, STAYS, '/waku/2/rs/7/0')
+        for (const [from, to] of [
+          [other, database],
+          [old, database],
+          [database, old]
+        ] as const) {
+          const error = await failureOf(runCopy(['--database', from, '--to', to], () => {}))
+          expect(error.message).to.include('--to is of another network')
+        }
       })
     },
     (server) => {
@@ -160,9 +168,28 @@ describe('the network of a database', () => {
     await addOld(counted, 'a topic without a shard', '/waku/2/rs/66/5')
     expect(await outcome(counted, { clusterId: 66 })).to.include(RIGHT_FLAGS)
     expect(await outcome(counted, EIGHT)).to.equal('starts')
-    await addOld(listed, STAYS, '/waku/2/rs/66/0')
     await addOld(listed, STAYS, '/waku/2/rs/66/1')
-    expect(await outcome(listed, { clusterId: 66, shards: [0, 1] })).to.equal('starts')
+    await addOld(listed, STAYS, '/waku/2/rs/66/2')
+    expect(await outcome(listed, { clusterId: 66, shards: [1, 2] })).to.equal('starts')
+  })
+
+  it('is not a list of shards with which clients would look elsewhere', async () => {
+    const [old, recorded] = [newFile(resources), await create(newFile(resources))]
+    await addOld(old, STAYS, '/waku/2/rs/66/0')
+    expect(await outcome(old, { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] })).to.include(
+      'another network'
+    )
+    const moves = (count: number) =>
+      !pubsubTopicOf(STAYS, { clusterId: 66, shardCount: count }).endsWith(`/${SHARD}`)
+    const count = [7, 6, 5, 4, 3].find((one) => one > SHARD && moves(one))!
+    expect(await outcome(recorded, { clusterId: 66, shards: [...Array(count).keys()] })).to.include(
+      RIGHT_FLAGS
+    )
+  })
+
+  it('takes a count in place of a list, if clients still find all messages', async () => {
+    const database = await create(newFile(resources), { clusterId: 66, shards: [SHARD] })
+    expect(await outcome(database, { ...EIGHT, shards: [SHARD] })).to.equal('starts')
   })
 
   it('is the list of shards if there is no count', async () => {

@@ -13,6 +13,7 @@ import { runImport } from '../src/cli/import.ts'
 import { CLI, ROOT, runCli } from './helpers/cli.ts'
 import { newFile, onBothDatabases } from './helpers/databases.ts'
 import { failureOf } from './helpers/failure.ts'
+import { recordLog } from './helpers/log.ts'
 import { blocksOf } from './helpers/machine.ts'
 import { CLUSTER } from './helpers/messages.ts'
 import { Resources } from './helpers/resources.ts'
@@ -98,6 +99,26 @@ describe('importing messages', () => {
       await node.import(messages, { onProgress: (one) => progress.push(one) })
       expect(await read(node)).to.deep.equal(await read(source))
       expect([progress[0]?.done, progress.at(-1)]).to.deep.equal([0, { checked: 601, done: 601 }])
+    })
+
+    it('loses no message to the limit on bytes, however much it has accepted [slow]', async () => {
+      for (const size of [20, 1_000, 2_100, 4_100, 50_000]) {
+        const { logger, lines } = recordLog()
+        const node = await start(await newDatabase(), {
+          retention: { maxBytes: 2_000_000 },
+          logger
+        })
+        let [count, nowMs] = [0, Date.now()]
+        for (let step = 512; step >= 1;) {
+          const given = posts(step, --nowMs).map((post) => ({ ...post, text: 'x'.repeat(size) }))
+          const { added = 0 } = await node.import(given).catch(() => ({ added: 0 }))
+          count += added
+          step = added === 0 ? step / 2 : step
+        }
+        expect([size, count * (size + 1_000) > 800_000]).to.deep.equal([size, true])
+        expect([size, node.messageCount()]).to.deep.equal([size, count])
+        expect(lines.filter((line) => line.includes('started deleting'))).to.deep.equal([])
+      }
     })
 
     it("imports nothing that the node's retention would delete, or that would push out other messages", async () => {
@@ -222,7 +243,12 @@ describe('importing messages', () => {
     })
     expect((await failureOf(part.import([GOOD]))).message).to.include('does not serve')
     const listed = await start(newFile(resources), { shardCount: undefined, shards: [4, 5] })
-    await listed.import([{ ...GOOD, pubsubTopic: '/waku/2/rs/1/4' }])
+    const chosen = [4, 5].map((shard) => ({
+      ...GOOD,
+      pubsubTopic: `/waku/2/rs/${CLUSTER}/${shard}`
+    }))
+    const foreign = { ...GOOD, pubsubTopic: '/waku/2/rs/1/0' }
+    expect(await listed.import([...chosen, foreign])).to.include({ added: 2, known: 1 })
     await listed.import([{ ...GOOD, pubsubTopic: '/waku/2/rs/1/5' }])
     const criteria = { pubsubTopic: `/waku/2/rs/${CLUSTER}/5` }
     expect(await (await storeOf(listed)).last(criteria, 9)).to.have.length(1)
@@ -233,7 +259,7 @@ describe('importing messages', () => {
   it('stops between two batches when the node closes, and adds the rest later', async () => {
     const [database, given] = [newFile(resources), posts(1_200)]
     const node = await start(database)
-    const onProgress = ({ done }: ImportProgress) => void (done > 0 && node.close())
+    const onProgress = ({ done }: ImportProgress) => (done > 0 ? void node.close() : undefined)
     expect(await failureOf(node.import(given, { onProgress }))).to.include({ code: 'ERR_CLOSED' })
     await node.close()
     expect(await (await start(database)).import(given)).to.include({ added: 700, known: 500 })

@@ -77,6 +77,7 @@ describe('input as people type it', () => {
     'a budget below one message': [{ budget: { bytes: 50 } }, 'largest message fits'],
     'a retention below one message': [{ retention: { maxBytes: 10 } }, 'at least 307200'],
     'no room for requests': [{ maxIncomingBytes: 0 }, 'positive integer'],
+    'an address that is commented out': [{ listen: [`# ${A}`] }, 'listen is empty'],
     'an empty address': [{ listen: [''] }, 'listen is empty'],
     'wss without a certificate': [{ listen: [`${A}s`] }, 'requires a certificate'],
     'the key of another certificate': [

@@ -146,9 +146,9 @@ describe('the removals of peers', () => {
     await nodes[0]!.remove(hashes[0]!)
     await reach(2, ...nodes)
     await waitFor('three quiet seconds', async () => {
-      const before = `${await Promise.all(nodes.map(requestsTo))}`
+      const before = (await Promise.all(nodes.map(requestsTo))).join()
       await delay(3_000)
-      return before === `${await Promise.all(nodes.map(requestsTo))}`
+      return before === (await Promise.all(nodes.map(requestsTo))).join()
     })
     expect(lines.filter((line) => line.includes("repeated a peer's"))).to.have.length(2)
   })

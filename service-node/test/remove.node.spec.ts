@@ -724,8 +724,10 @@ describe('removing messages', () => {
           }
         }
         const marked = [
-          ...[' #', ' # not ', ' // ', '# ', ',#'].map((marker) => `${a}${marker}${kept}`),
-          ...['- # ', '* //', '; ', '-- ', '-#', '(#', '`#', "'a', '#"].map(
+          ...[' #', ' # not ', ' // ', '# ', '#keep ', ',#'].map(
+            (marker) => `${a}${marker}${kept}`
+          ),
+          ...['- # ', '* //', '; ', '-- ', '-#', '1.#', '- [x]#', '(#', '`#', "'a', '#"].map(
             (marker) => marker + kept
           ),
           `- ~~${kept}~~ harmless`,
@@ -744,7 +746,7 @@ describe('removing messages', () => {
         }
         // A shell has split an unquoted list into words.
         for (const list of [
-          ...['#', '#harmless', `#${c}`].map((word) => [a, word, kept]),
+          ...['#', '#harmless', `${c},#`, `#${c}`].map((word) => [a, word, kept]),
           `# ${kept}`
         ]) {
           expect((await failureOf(node.remove(list))).message).to.include('comment')

@@ -109,6 +109,13 @@ export interface Removals {
   finishRemoval(): Awaitable<void>
 }
 
+/** What is left of a limit on bytes, as retention counts it. */
+export interface Room {
+  readonly bytes: number
+  /** Returns the most that a message would take. */
+  costOf(message: ArchivedMessage): number
+}
+
 /** What has been removed from a database. */
 export interface RemovalSummary {
   /** The latest timestamp of a removed message. */
@@ -157,6 +164,7 @@ export interface Archive extends Removals, Tables {
   subscribe(listener: (added: readonly ArchivedMessage[]) => void): () => void
   /** Returns the size of the database on disk, with its indexes. */
   measureBytes(): Awaitable<number>
+  measureRoom(maxBytes: number): Awaitable<Room>
   /** Deletes messages that are too old, and the tombstones of those that would be gone by now. */
   prune(): Awaitable<void>
   /** Limits the size of the database, in pages. Beyond it, commits fail as on a full disk. For tests. */

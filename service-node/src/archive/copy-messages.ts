@@ -3,21 +3,16 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { systemClock } from '../clock.ts'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
 import { isPostgresUrl } from '../input/locations.ts'
-import type { Archive } from './archive.ts'
+import { SILENT_LOGGER } from '../logger.ts'
+import type { Archive, Marks, Tables } from './archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { findMissing } from './find-stored.ts'
 import type { Key, MessageSource } from './message-source.ts'
+import { checkNetwork } from './network.ts'
 import { openArchive } from './open-archive.ts'
 import { PostgresSource } from './postgres-source.ts'
 import { readBatches, toSeenKey } from './removal-log.ts'
-import {
-  encodeSetting,
-  formatNetwork,
-  isSameNetwork,
-  NETWORK_KEY,
-  type Network,
-  readSetting
-} from './settings.ts'
+import { NETWORK_KEY, type Network, readSetting } from './settings.ts'
 import { identify, isOfNode } from './sqlite-backup.ts'
 import { readHeader } from './sqlite-file.ts'
 import { SIDE_FILES } from './sqlite-lock.ts'
@@ -109,16 +104,27 @@ async function copy(
   return progress
 }
 
+/** Judges one database as if the node of the other were started on it. */
 async function copyNetwork(source: MessageSource, target: Archive): Promise<void> {
+  const check = (tables: Tables, network: Network): Promise<Marks> =>
+    checkNetwork(tables, { network, changeNetwork: false, logger: SILENT_LOGGER }).catch(
+      (error) => {
+        const problem =
+          'is of another network than the source, so clients would not find the copies. Use the import command instead'
+        throw error instanceof InvalidArgumentError
+          ? new InvalidArgumentError('--to', problem)
+          : error
+      }
+    )
   const network = await reading(() => readSetting<Network>(source, NETWORK_KEY))
-  const own = await writing(() => readSetting<Network>(target, NETWORK_KEY))
-  if (network && own && !isSameNetwork(network, own)) {
-    const problem = `is of another network (${formatNetwork(own)}) than the source (${formatNetwork(network)}), so clients would not find the copies. Use the import command instead`
-    throw new InvalidArgumentError('--to', problem)
-  }
-  if (network && !own) {
-    await writing(() => target.insertAll([], new Map([[NETWORK_KEY, encodeSetting(network)]])))
-  }
+  await writing(async () => {
+    const own = await readSetting<Network>(target, NETWORK_KEY)
+    if (network !== undefined) {
+      await target.insertAll([], await check(target, network))
+    } else if (own !== undefined) {
+      await check(source, own)
+    }
+  })
 }
 
 /** Returns how many messages it has deleted from the target. */

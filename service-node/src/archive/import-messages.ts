@@ -2,12 +2,12 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
 import { type ImportRules, type Named, toImported } from '../input/imported-message.ts'
-import { isPostgresUrl } from '../input/locations.ts'
 import { nextTurn } from '../next-turn.ts'
-import type { Awaitable, Removals, Tables } from './archive.ts'
-import { type ArchivedMessage, estimateDiskBytes } from './archived-message.ts'
+import type { Awaitable, Removals, Room, Tables } from './archive.ts'
+import type { ArchivedMessage } from './archived-message.ts'
 import { toDatabaseError } from './database-errors.ts'
 import { findMissing } from './find-stored.ts'
+import { isPartOf, NETWORK_KEY, type Network, readSetting } from './settings.ts'
 import { StagedMessages } from './staged-messages.ts'
 
 /** The result of {@link ServiceNode.import}. The three numbers add up to the number of messages that you passed. */
@@ -35,18 +35,18 @@ export interface ImportOptions {
 /** The part of a database that imports messages. A node may be using the database meanwhile. */
 export interface ImportTarget extends Tables, Pick<Removals, 'pages' | 'findRemoved'> {
   insertAll(messages: readonly ArchivedMessage[]): Awaitable<readonly boolean[]>
-  measureBytes(): Awaitable<number>
+  measureRoom(maxBytes: number): Awaitable<Room>
 }
 
 export interface ImportCall extends ImportOptions {
-  readonly rules: ImportRules & { readonly database: string }
+  readonly rules: ImportRules
   readonly signal?: AbortSignal
 }
 
 const CHECKED_PER_TURN = 250
 const MAX_PAUSE_MS = 1_000
-/** PostgreSQL's rows are larger, and a quarter of the limit is kept for deleted ones. */
-const POSTGRES_FACTOR = 1.5
+/** This part of `maxBytes` stays free, so that the next pushes do not delete anything. */
+const SPARE_SHARE = 0.05
 
 /**
  * Checks all messages, and then adds those that are new, oldest first. Leaves the database to its nodes for a third of the time.
@@ -59,7 +59,7 @@ export async function importMessages(
   input: AsyncIterable<Named>,
   call: ImportCall
 ): Promise<ImportResult> {
-  const { rules, signal, onProgress } = call
+  const { signal, onProgress } = call
   let [checked, done, added, removed] = [0, 0, 0, 0]
   const using = async <T>(run: () => T | Promise<T>): Promise<T> => {
     try {
@@ -72,6 +72,9 @@ export async function importMessages(
         : toDatabaseError(`cannot import messages${progress}`, cause)
     }
   }
+  const saved = await using(() => readSetting<Network>(target, NETWORK_KEY))
+  const isPart = saved !== undefined && isPartOf(call.rules.network, saved)
+  const rules = isPart ? { ...call.rules, network: saved } : call.rules
   const staged = new StagedMessages()
   try {
     for await (const [name, value] of input) {
@@ -127,13 +130,13 @@ async function assertRoom(
     'SELECT count(*) AS n FROM messages',
     []
   )
-  let [count, bytes] = [Number(row?.n), await target.measureBytes()]
-  const factor = isPostgresUrl(rules.database) ? POSTGRES_FACTOR : 1
+  const room = await target.measureRoom(maxBytes * (1 - SPARE_SHARE))
+  let [count, bytes] = [Number(row?.n), 0]
   for (const batch of staged.read('DESC')) {
     for (const message of (await findMissing(target, batch)).missing) {
       count++
-      bytes += factor * estimateDiskBytes(message)
-      if (count > maxCount || bytes > maxBytes) {
+      bytes += room.costOf(message)
+      if (count > maxCount || bytes > room.bytes) {
         const flag = count > maxCount ? '--retention-count' : '--retention-bytes'
         const problem = `it and the older ones do not fit within ${flag}. Restart the node with a higher limit`
         throw toBadMessage(message.name, problem)

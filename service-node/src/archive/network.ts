@@ -7,6 +7,8 @@ import { type Marks, NO_MARKS, type Tables } from './archive.ts'
 import {
   encodeSetting,
   formatNetwork,
+  isCounted,
+  isPartOf,
   isSameNetwork,
   NETWORK_KEY,
   type Network,
@@ -38,7 +40,7 @@ const USUAL_SHARDS = USUAL_COUNTS.map((count) => [...Array(count).keys()])
 export async function checkNetwork(tables: Tables, options: Options): Promise<Marks> {
   const { network, changeNetwork, logger } = options
   const record = (isGuess: boolean): Marks =>
-    new Map([[NETWORK_KEY, encodeSetting({ ...network, isGuess })]])
+    new Map([[NETWORK_KEY, encodeSetting({ isGuess, ...network })]])
   if (changeNetwork) {
     const data = { network: formatNetwork(network) }
     logger.warn(data, 'the database now belongs to this network. Remove --change-network')
@@ -49,14 +51,18 @@ export async function checkNetwork(tables: Tables, options: Options): Promise<Ma
     return NO_MARKS
   }
   const samples = await readSamples(tables)
-  const fitting = samples.filter((one) => (network.isListed ? hasShard : finds)(network, one))
-  const servesPart = network.isListed === true && fitting.length > 0
+  const served = samples.filter((sample) => hasShard(network, sample))
+  const fitting = served.filter((sample) => finds(network, sample))
+  const servesPart = !!network.isListed && served.length > 0 && fitting.length === served.length
   // A record without messages may be from a first start with the wrong flags.
   if (saved !== undefined && samples.some((sample) => hasShard(saved, sample))) {
-    if (servesPart && network.shards.every((shard) => hasShard(saved, { ...network, shard }))) {
+    if (servesPart && isPartOf(network, saved)) {
       return NO_MARKS
     }
-    if (!saved.isGuess || !samples.every((sample) => finds(network, sample))) {
+    const movesNone = samples.every(
+      (one) => hasShard(network, one) && followsFrom(network.shards, one)
+    )
+    if (!(movesNone && (saved.isGuess || saved.isListed))) {
       throw refusal(`Start the node with ${formatNetwork(saved)}`)
     }
   }
@@ -108,12 +114,14 @@ function guessNetworks(samples: readonly Sample[]): Network[] {
   )
 }
 
-/** If a message's shard follows from no usual count, its app has chosen the shard, and finds it in any network that has it. */
+/**
+ * Whether clients find a message in a network. Its app has chosen the shard if that follows from no usual count, and may have done so
+ * on a node with a list such as 32 and 64.
+ */
 function finds(network: Network, sample: Sample): boolean {
-  return (
-    hasShard(network, sample) &&
-    (followsFrom(network.shards, sample) || !USUAL_SHARDS.some((one) => followsFrom(one, sample)))
-  )
+  const isChosen = (): boolean =>
+    !isCounted(network) || !USUAL_SHARDS.some((shards) => followsFrom(shards, sample))
+  return hasShard(network, sample) && (followsFrom(network.shards, sample) || isChosen())
 }
 
 function hasShard({ clusterId, shards }: Network, other: Shard): boolean {
@@ -132,6 +140,7 @@ function refusal(cure: string): InvalidArgumentError {
   return new InvalidArgumentError(
     'database',
     `has the messages of another network, which clients would not find. ${cure} (in the API, \`clusterId\` and \`shardCount\`). ` +
-      'To keep your flags on purpose, start it once with --change-network (`changeNetwork`)'
+      'If you mean to change networks, if your app chooses its pubsub topics, or if nodes with other shards share the database, ' +
+      'start once with --change-network (`changeNetwork`). See docs/database.md'
   )
 }

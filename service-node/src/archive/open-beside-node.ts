@@ -1,5 +1,5 @@
 // Opens a database beside its running nodes. Unlike an archive, this takes no lock, applies no retention and creates no database.
-import { accessSync, constants, statSync } from 'node:fs'
+import { accessSync, constants } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 import { systemClock } from '../clock.ts'
 import { isPostgresUrl } from '../input/locations.ts'
@@ -12,12 +12,13 @@ import { PostgresDatabase, query } from './postgres-database.ts'
 import { insertBatch } from './postgres-insert.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { assertIsOfNode } from './postgres-source.ts'
-import { measureBytes } from './postgres-space.ts'
+import { measureRoom as measurePostgresRoom } from './postgres-space.ts'
 import { PostgresTombstones } from './postgres-tombstones.ts'
 import { findSource } from './sqlite-backup.ts'
 import { removeStaleLog } from './sqlite-file.ts'
 import { INSERT, insertMessage, MARKS, setMarks, WRITE_SETTINGS } from './sqlite-schema.ts'
 import { assertReadable } from './sqlite-source.ts'
+import { measureRoom as measureSqliteRoom } from './sqlite-space.ts'
 import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
 
 const BUSY_TIMEOUT_MS = 10_000
@@ -62,7 +63,7 @@ async function openPostgres(url: string): Promise<BesideNode> {
       return (await insertBatch(database, [{ messages, marks }])).flat()
     },
     select: (sql, values) => query(database, sql, values),
-    measureBytes: () => measureBytes(database),
+    measureRoom: (maxBytes) => measurePostgresRoom(database, maxBytes),
     close: () => database.close()
   }
 }
@@ -102,7 +103,7 @@ function openSqlite(path: string): BesideNode {
       }),
     select: <Row>(sql: string, values: readonly (string | number)[]) =>
       database.prepare(sql).all(...values) as Row[],
-    measureBytes: () => statSync(path).size,
+    measureRoom: (maxBytes) => measureSqliteRoom(database, maxBytes),
     async finishRemoval() {
       database.exec(`PRAGMA busy_timeout = ${CHECKPOINT_TIMEOUT_MS}`)
       const checkpoint = database.prepare('PRAGMA wal_checkpoint(TRUNCATE)')

@@ -8,6 +8,7 @@ import {
   PROBE,
   type RemovalSummary,
   type Retention,
+  type Room,
   type Tables
 } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
@@ -19,7 +20,7 @@ import { insertBatch, insertMessages } from './postgres-insert.ts'
 import { PostgresNodes } from './postgres-nodes.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
-import { MAX_DELETED, measureBytes, PostgresSpace } from './postgres-space.ts'
+import { MAX_DELETED, measureRoom, PostgresSpace } from './postgres-space.ts'
 import { PostgresTombstones } from './postgres-tombstones.ts'
 import { DIGEST_PREFIX } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
@@ -182,7 +183,13 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   }
 
   async measureBytes(): Promise<number> {
-    return await measureBytes(this.#database)
+    const sql = "SELECT pg_total_relation_size(to_regclass('messages')) AS bytes"
+    const [row] = await query<{ bytes: bigint | null }>(this.#database, sql)
+    return Number(row?.bytes ?? 0)
+  }
+
+  measureRoom(maxBytes: number): Promise<Room> {
+    return measureRoom(this.#database, maxBytes)
   }
 
   async prune(): Promise<void> {

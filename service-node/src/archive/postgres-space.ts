@@ -1,6 +1,6 @@
 // The files of PostgreSQL do not shrink when rows are deleted, so their size does not say how much to delete. Triggers add up what
 // each row costs instead. They see every writer: other nodes, those of earlier releases, and psql.
-import type { ArchiveInit } from './archive.ts'
+import type { ArchiveInit, Room } from './archive.ts'
 import { type PostgresDatabase, type Queryable, query } from './postgres-database.ts'
 
 /** What the smallest row takes in the table and its seven indexes, whose pages are never full. */
@@ -165,11 +165,17 @@ export class PostgresSpace {
   }
 }
 
-/** Returns the size of the messages on disk, with their indexes. */
-export async function measureBytes(database: Queryable): Promise<number> {
-  const sql = "SELECT pg_total_relation_size(to_regclass('messages')) AS bytes"
-  const [row] = await query<{ bytes: bigint | null }>(database, sql)
-  return Number(row?.bytes ?? 0)
+/** Needs the triggers, which a node with a limit on bytes has created. */
+export async function measureRoom(database: Queryable, maxBytes: number): Promise<Room> {
+  return {
+    bytes: maxBytes * LIVE_SHARE - ((await readUsage(database))?.bytes ?? 0),
+    // As COST.
+    costOf: ({ pubsubTopic, contentTopic, encoded }) =>
+      ROW_BYTES +
+      3 * pubsubTopic.length +
+      9 * Buffer.byteLength(contentTopic) +
+      (encoded.length * 9) / 8
+  }
 }
 
 async function readUsage(database: Queryable): Promise<Usage | undefined> {

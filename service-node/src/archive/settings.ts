@@ -27,10 +27,22 @@ export function isSameNetwork(a: Network, b: Network): boolean {
   return a.clusterId === b.clusterId && String(a.shards) === String(b.shards)
 }
 
+/** Whether a node only lists shards, and all are of a network. */
+export function isPartOf({ isListed, clusterId, shards }: Network, whole: Network): boolean {
+  return (
+    !!isListed && clusterId === whole.clusterId && shards.every((one) => whole.shards.includes(one))
+  )
+}
+
+/** Whether the shards are those of a shard count. */
+export function isCounted({ shards }: Network): boolean {
+  return shards.every((shard, index) => shard === index)
+}
+
 /** Returns the flags of a network. */
-export function formatNetwork({ clusterId, shards }: Network): string {
-  const isCounted = shards.every((shard, index) => shard === index)
-  return `--cluster-id ${clusterId} ${isCounted ? `--shard-count ${shards.length}` : `--shard ${shards.join()}`}`
+export function formatNetwork(network: Network): string {
+  const { clusterId, shards } = network
+  return `--cluster-id ${clusterId} ${isCounted(network) ? `--shard-count ${shards.length}` : `--shard ${shards.join()}`}`
 }
 
 /** Leaves out the other options, which may have a password. */

@@ -1,7 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { warnOnce } from '../input/text.ts'
 import { setImmediate } from '../next-turn.ts'
-import type { Archive, ArchiveInit, RemovalSummary, Retention } from './archive.ts'
+import type { Archive, ArchiveInit, RemovalSummary, Retention, Room } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
@@ -11,7 +11,7 @@ import { createProbe } from './probe.ts'
 import { findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
 import { SqliteFile } from './sqlite-file.ts'
 import { INSERT, insertMessage, readMark, setMarks, toOpenError } from './sqlite-schema.ts'
-import { SqliteSpace } from './sqlite-space.ts'
+import { measureRoom, SqliteSpace } from './sqlite-space.ts'
 import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
 import { decodeSummary } from './tombstones.ts'
 
@@ -173,6 +173,10 @@ export class SqliteArchive extends BatchingArchive implements Archive {
 
   measureBytes(): number {
     return this.#file.bytes
+  }
+
+  measureRoom(maxBytes: number): Room {
+    return measureRoom(this.#database, maxBytes)
   }
 
   prune(): void {

@@ -75,7 +75,7 @@ export class SqliteSource implements MessageSource {
     })
   }
 
-  /** Only for marks. Returns no rows if the file has no table for them. */
+  /** Returns no rows if the file has no table for marks. */
   select<Row>(sql: string, values: readonly (string | number)[]): Row[] {
     const hasMarks = this.#read(FIND_MARKS, (table) => table.get() !== undefined)
     return hasMarks ? this.#read(sql, (statement) => statement.all(...values) as Row[]) : []

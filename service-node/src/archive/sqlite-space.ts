@@ -1,4 +1,6 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import type { Room } from './archive.ts'
+import { estimateDiskBytes } from './archived-message.ts'
 
 /** The log may have a tenth of the limit, but no more than this. Without a limit, it shrinks to this after a backup. */
 const MAX_LOG_BYTES = 2 ** 25
@@ -52,6 +54,15 @@ export class SqliteSpace {
     if (excess > 0) {
       this.#database.exec(`PRAGMA incremental_vacuum(${excess})`)
     }
+  }
+}
+
+export function measureRoom(database: DatabaseSync, maxBytes: number): Room {
+  const pageBytes = read(database.prepare('PRAGMA page_size'))
+  return {
+    bytes: new SqliteSpace(database, maxBytes).room,
+    // The rest of a page stays empty if the next row does not fit.
+    costOf: (message) => estimateDiskBytes(message) + Math.min(message.encoded.length, pageBytes)
   }
 }
 

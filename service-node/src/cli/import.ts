@@ -56,7 +56,7 @@ export async function runImport(
   }
   const target = await openBesideNode(database)
   try {
-    const rules = { ...(await readRules(target)), database }
+    const rules = await readRules(target)
     let reportedAtMs = performance.now()
     const { added, known, removed } = await importMessages(target, readValues(path, rules), {
       rules,

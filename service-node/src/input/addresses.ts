@@ -53,6 +53,9 @@ export function toPeerAddress(parameter: string, given: string): string {
 /** @throws an {@link InvalidArgumentError} if the node could not serve one of the addresses */
 export function toListenAddresses(given: readonly string[], hasCertificate: boolean): string[] {
   const addresses = toList('listen', given).map((text) => toMultiaddr('listen', text))
+  if (addresses.length === 0 && given.length > 0) {
+    throw new InvalidArgumentError('listen', IS_EMPTY)
+  }
   const secure = addresses.find((address) => /\/tcp\/\d+\/(wss|tls)\b/.test(address))
   if (secure !== undefined && !hasCertificate) {
     throw new InvalidArgumentError(

@@ -34,7 +34,7 @@ export interface ImportedMessage {
   /** As bytes or in base64. */
   readonly meta?: Uint8Array | string | undefined
   readonly version?: number | undefined
-  /** Only used if the service node has several `shards` and no `shardCount`. */
+  /** Only used if it's of the node's cluster, and the node has several `shards` but no `shardCount`. */
   readonly pubsubTopic?: string | undefined
 }
 
@@ -164,7 +164,8 @@ function parse(time: unknown): bigint {
 
 function findPubsubTopic(contentTopic: string, given: unknown, rules: ImportRules): string {
   const { clusterId, shards, isListed } = rules.network
-  const chosen = isListed ? parsePubsubTopic(String(given))?.shard : undefined
+  const named = parsePubsubTopic(String(given))
+  const chosen = isListed && named?.clusterId === clusterId ? named.shard : undefined
   // With one shard, a topic may have any form.
   const shard = shards.length === 1 ? shards[0] : (chosen ?? toShard(contentTopic, shards))
   if (shard === undefined || !rules.shards.includes(shard)) {

@@ -11,8 +11,8 @@ export interface Entry {
 /** A link can have commas of its own, so one only separates after an anchor or a hash, or before one of those or another link. */
 const SEPARATOR =
   /[\s"<>{}\\，、；]+|(?<=[\w-]{56}\W{0,3})[,;|]|[,;|](?=\W{0,3}(?:[\w-]{32}|[\w.-]{1,99}(?::\/|\.[a-z]+)\/|[/?#]))/
-/** The text of a link. If the link is only a fragment, it gets a slash, so that it does not look like a comment. */
-const MARKDOWN_LABEL = /\[[^[\]]*\]\((?=(#)?)/g
+/** The text of a link. A link that starts like a comment gets a word in front. */
+const MARKDOWN_LABEL = /\[[^[\]]*\]\((?=(#|\/\/)?)/g
 const ITEM_NUMBER = /^[ \t]*\d{1,6}[.)](?=[ \t])/gm
 /** An anchor or a hash, also inside a link. */
 const MESSAGE_ID = /[\w-]{56}/
@@ -21,8 +21,9 @@ const COMMENT_LINE = /^[ \t\ufeff]*(?:#|\/\/).*/gm
 /** The comments that do not start their line, or are in another style. */
 const OTHER_COMMENT = new RegExp(
   [
-    /(?<![\p{L}\d/][^\s,;|"']{0,8})(?:[#＃]|\/\/).*/u, // at the start of a word, unlike in a link
+    /(?<![\p{L}/][^\s,;|"']{0,16}|\d[\w-]{0,16})(?:[#＃]|\/\/).*/u, // at the start of a word, unlike in a link
     /(?:#|\/\/)[ \t].*/,
+    /(?<=(?<!\S)(?:[\w-]{64}|\[x\]))#.*/,
     /^[ \t]*(?:;|--[ \t]).*/,
     /<!--[^]*?(?:-->|(?![^]))/,
     /(?<!\S)\/\*[^]*?(?:\*\/|(?![^]))/
@@ -53,14 +54,14 @@ function split(given: unknown, index: number, lists: readonly unknown[]): Entry[
   }
   const whole = unwrap(given)
   // If a shell has split the list into words, the end of the comment is unknown.
-  if (/^(#|\/\/)\S*$/.test(whole) && index < lists.length - 1) {
-    const problem = `may be part of a comment that starts with ${quote(whole)}. Pass the list as one text, in quotes`
+  if (/^(#|\/\/)\S*$|^\S+(#|\/\/)$/.test(whole) && index < lists.length - 1) {
+    const problem = `may be part of a comment after ${quote(whole)}. Pass the list as one text, in quotes`
     throw new InvalidArgumentError(`the entry ${quote(String(lists[index + 1]))}`, problem)
   }
   const lines = whole.replace(COMMENT_LINE, '')
   assertNoEntry(lines.match(STRUCK), 'is struck through')
   const plain = lines
-    .replace(MARKDOWN_LABEL, (_, hash) => (hash ? ' /' : ' '))
+    .replace(MARKDOWN_LABEL, (_, marker) => (marker ? ' link' : ' '))
     .replace(ITEM_NUMBER, ' ')
   assertNoEntry(plain.match(OTHER_COMMENT), 'is in a comment')
   const values = toWords(plain.replace(OTHER_COMMENT, ' '))
