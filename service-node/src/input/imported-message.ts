@@ -11,6 +11,7 @@ import {
 import { toDate, toShard, type WakuMessage } from 'waku-light/message'
 import { isOfApplications } from '../access/applications.ts'
 import { findRetentionStart } from '../archive/retention.ts'
+import { isCounted } from '../archive/settings.ts'
 import type { ResolvedOptions } from '../options.ts'
 
 /**
@@ -166,6 +167,10 @@ function findPubsubTopic(contentTopic: string, given: unknown, rules: ImportRule
   const { clusterId, shards, isListed } = rules.network
   const named = parsePubsubTopic(String(given))
   const chosen = isListed && named?.clusterId === clusterId ? named.shard : undefined
+  if (shards.length > 1 && chosen === undefined && !isCounted(rules.network)) {
+    const problem = "must be one of the node's, because the node has no --shard-count"
+    throw new InvalidArgumentError('pubsubTopic', problem)
+  }
   // With one shard, a topic may have any form.
   const shard = shards.length === 1 ? shards[0] : (chosen ?? toShard(contentTopic, shards))
   if (shard === undefined || !rules.shards.includes(shard)) {
