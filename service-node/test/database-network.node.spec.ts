@@ -114,6 +114,17 @@ describe('the network of a database', () => {
         expect(await outcome(database, SIXTEEN)).to.include(`with ${RIGHT_FLAGS}`)
       })
 
+      it('is also judged by an app that has only posted long ago', async () => {
+        const database = await newDatabase()
+        const contentTopic = Array.from({ length: 200 }, (_, nth) => `/other${nth}/1/a/b`).find(
+          (one) => pubsubTopicOf(one, SIXTEEN).endsWith(`/${SHARD + 8}`)
+        )!
+        const pubsubTopic = pubsubTopicOf(STAYS)
+        await fillHistory(database, 600, { contentTopic: STAYS, pubsubTopic })
+        await fillHistory(database, 1, { contentTopic, pubsubTopic, ageMs: 200 * 86_400_000 })
+        expect(await outcome(database, SIXTEEN)).to.include(RIGHT_FLAGS)
+      })
+
       it('does not lock out the right flags after a start with others that the messages fit', async () => {
         const database = await newDatabase()
         await addOld(database, STAYS)

@@ -250,7 +250,6 @@ describe('importing messages', () => {
     const foreign = { ...GOOD, pubsubTopic: '/waku/2/rs/1/0' }
     expect((await failureOf(listed.import([foreign]))).message).to.include('pubsubTopic must be')
     expect(await listed.import(chosen)).to.include({ added: 2 })
-    await listed.import([{ ...GOOD, pubsubTopic: '/waku/2/rs/1/5' }])
     const criteria = { pubsubTopic: `/waku/2/rs/${CLUSTER}/5` }
     expect(await (await storeOf(listed)).last(criteria, 9)).to.have.length(1)
     const { message } = await failureOf(importFile(newFile(resources), toFile([GOOD])))

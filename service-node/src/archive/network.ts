@@ -24,9 +24,19 @@ interface Sample extends Shard {
 
 const NEXT_TOPIC =
   'SELECT pubsub_topic AS topic FROM messages WHERE pubsub_topic > ? ORDER BY pubsub_topic LIMIT 1'
-const SAMPLE = 'SELECT content_topic AS topic FROM messages WHERE pubsub_topic = ? ORDER BY'
-const OLDEST = `${SAMPLE} timestamp, hash LIMIT 200`
-const NEWEST = `${SAMPLE} timestamp DESC, hash DESC LIMIT 200`
+// With an equality instead of a range, PostgreSQL might search the whole table by time.
+const SAMPLE = 'SELECT content_topic AS topic FROM messages WHERE pubsub_topic BETWEEN ? AND ?'
+const OLDEST = `${SAMPLE} ORDER BY pubsub_topic, timestamp, hash LIMIT 200`
+const NEWEST = `${SAMPLE} ORDER BY pubsub_topic DESC, timestamp DESC, hash DESC LIMIT 200`
+
+/** The first content topics in their index, each with the pubsub topic of its oldest message. */
+const TOPICS = `WITH RECURSIVE found (topic, number) AS (
+    SELECT min(content_topic), 1 FROM messages UNION ALL
+    SELECT (SELECT min(content_topic) FROM messages WHERE content_topic > topic), number + 1 FROM found
+    WHERE topic IS NOT NULL AND number < 1000)
+  SELECT topic, (
+    SELECT pubsub_topic FROM messages WHERE content_topic >= topic ORDER BY content_topic, timestamp, hash LIMIT 1
+  ) AS pubsub FROM found`
 
 /** The counts that are tried for a database without a record. With more, almost any shard would fit one of them by chance. */
 const USUAL_COUNTS = [8, 1, 2, 4, 16, 32, 64, 128, 256, 512, 1024, 3, 5, 6, 7, 9, 10, 12]
@@ -86,15 +96,20 @@ export async function checkNetwork(tables: Tables, options: Options): Promise<Ma
   return NO_MARKS
 }
 
-/** Reads the content topics of the oldest and the newest messages of each shard. */
+/** Reads up to a thousand content topics, and those of the oldest and the newest messages of each shard. */
 async function readSamples(tables: Tables): Promise<Sample[]> {
-  const read = async (sql: string, value: string): Promise<string[]> =>
-    (await tables.select<{ topic: string }>(sql, [value])).map(({ topic }) => topic)
+  const read = async (sql: string, ...values: string[]): Promise<string[]> =>
+    (await tables.select<{ topic: string }>(sql, values)).map(({ topic }) => topic)
+  const listed = await tables.select<{ topic: string; pubsub: string | null }>(TOPICS, [])
   const samples: Sample[] = []
   let [pubsubTopic] = await read(NEXT_TOPIC, '')
   while (pubsubTopic !== undefined) {
     const shard = parsePubsubTopic(pubsubTopic)
-    const topics = [...(await read(OLDEST, pubsubTopic)), ...(await read(NEWEST, pubsubTopic))]
+    const topics = [
+      ...listed.filter(({ pubsub }) => pubsub === pubsubTopic).map(({ topic }) => topic),
+      ...(await read(OLDEST, pubsubTopic, pubsubTopic)),
+      ...(await read(NEWEST, pubsubTopic, pubsubTopic))
+    ]
     const byApplication = new Map(
       topics.map((topic) => [topic.replace(/(\/[^/]+){2}$/, ''), topic])
     )
