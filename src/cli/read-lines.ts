@@ -10,7 +10,7 @@ export interface Line {
 
 const LF = 0x0a
 const CR = 0x0d
-const BOM = /* @__PURE__ */ Buffer.from('\ufeff')
+const BOM = 'efbbbf'
 const UTF16_BOMS = ['fffe', 'feff']
 
 /**
@@ -54,7 +54,7 @@ export async function* readLines(
 }
 
 function strip(line: Buffer): Buffer {
-  const start = BOM.equals(line.subarray(0, BOM.length)) ? BOM.length : 0
+  const start = line.toString('hex', 0, 3) === BOM ? 3 : 0
   return line.subarray(start, line.findLastIndex((byte) => byte !== CR) + 1)
 }
 
