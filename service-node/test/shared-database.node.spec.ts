@@ -192,7 +192,7 @@ describe('a node without relay peers, on a database that other nodes share', () 
       await start({ shards: [1] })
       await start({ clusterId: CLUSTER + 1 })
       expect(await answersOf(node)).to.deep.equal([505, 505])
-      await (await start({ shards: [0, 1] })).close()
+      await (await start({ shards: [0, 1], changeNetwork: true })).close()
       expect(await answersOf(node)).to.deep.equal([200, 200])
     })
 
