@@ -231,7 +231,10 @@ describe('waku-light check', () => {
         'If the address is right, the node may have reached its connection limit; raise --max-connections'
       ],
       [{ maxConnectionsPerAddress: 1 }, '--max-connections-per-address'],
-      [{ maxConnectionsPerAddress: 1, trustedProxies: ['127.0.0.1'] }, 'HTTP 429: the node has too']
+      [
+        { maxConnectionsPerAddress: 1, open: true, trustedProxies: ['127.0.0.1'] },
+        'HTTP 429: the node has too'
+      ]
     ] as const) {
       const { url } = await startNode(limits)
       const other = await createLightNode({ serviceNodes: [url] })

@@ -156,6 +156,6 @@ function refusal(cure: string): InvalidArgumentError {
     'database',
     `has the messages of another network, which clients would not find. ${cure} (in the API, \`clusterId\` and \`shardCount\`). ` +
       'If you mean to change networks, if your app chooses its pubsub topics, or if nodes with other shards share the database, ' +
-      'start once with --change-network (`changeNetwork`). See docs/database.md'
+      'start once with --change-network (`changeNetwork`). See waku-light-service-node/docs/database.md'
   )
 }

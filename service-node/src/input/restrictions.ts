@@ -61,7 +61,7 @@ export function assertGuarded(options: ResolvedOptions): void {
   ) {
     throw new InvalidArgumentError(
       isExposed ? 'listen' : 'trustedProxies',
-      'lets others reach this node, but anyone could store and read anything on it. Restrict it as in docs/deploying.md: ' +
+      'lets others reach this node, but anyone could store and read anything on it. Restrict it as in waku-light-service-node/docs/deploying.md: ' +
         '--application my-app --require-content-topics --budget-messages 10000/12h --budget-bytes 60MB/12h ' +
         '(in the API, set `applications`, `authorize` or `validate`). To serve everyone, pass --open (`open: true`)'
     )
