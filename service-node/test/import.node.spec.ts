@@ -109,11 +109,11 @@ describe('importing messages', () => {
           logger
         })
         let [count, nowMs] = [0, Date.now()]
-        for (let step = 512; step >= 1;) {
+        for (let step = 440; step >= 1;) {
           const given = posts(step, --nowMs).map((post) => ({ ...post, text: 'x'.repeat(size) }))
           const { added = 0 } = await node.import(given).catch(() => ({ added: 0 }))
           count += added
-          step = added === 0 ? step / 2 : step
+          step = added === 0 ? Math.floor(step / 2) : step
         }
         expect([size, count * (size + 1_000) > 800_000]).to.deep.equal([size, true])
         expect([size, node.messageCount()]).to.deep.equal([size, count])
