@@ -81,7 +81,8 @@ describe('the removals of peers', () => {
       await peer.remove({ contentTopic: CONTENT_TOPIC })
       const node = await start(database, naming(peer))
       await reach(0, node)
-      await waitFor('the last request', async () => (await requestsTo(peer)) === 4)
+      // Three fetches and an announcement. The peer's own announcement can cause one more fetch.
+      await waitFor('the last request', async () => (await requestsTo(peer)) >= 4)
       await node.close()
       const sizes: number[] = []
       const { request } = StorePeers.prototype
