@@ -8,6 +8,7 @@ import {
 import { Listeners } from '../../src/base/lib/listeners.ts'
 import { Pace } from '../../src/base/peers/limits/pace.ts'
 import { serviceOf } from '../../src/base/peers/model/peer.ts'
+import { NewestStored } from '../../src/base/peers/newest-stored.ts'
 import type { ConnectionChange, PushHost } from '../../src/base/peers/push-host.ts'
 import type { OwnPush, ServicePeer } from '../../src/base/peers/service-peers.ts'
 
@@ -93,6 +94,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
   readonly connectionChanges = new Listeners<ConnectionChange>()
   readonly clusterId = undefined
   readonly ownPushes = new Listeners<OwnPush>()
+  readonly newestStored = new NewestStored()
   readonly pushHost = {
     connections: [],
     connectedPeers: [],

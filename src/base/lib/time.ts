@@ -77,6 +77,15 @@ export function assertClock(clock: (() => number) | undefined): void {
   }
 }
 
+/**
+ * Returns how far our own message is from the current time, in milliseconds. A reply may be dated up to 20 s ahead, and starts to age
+ * only then. A timestamp that is further ahead means that the clock was set back.
+ */
+export function toAgeMs(timestamp: bigint, nowMs: number): number {
+  const ageMs = nowMs - toDate(timestamp).getTime()
+  return ageMs < -MAX_ARRIVAL_MS ? -ageMs : Math.max(ageMs, 0)
+}
+
 /** How far timestamps may run ahead of the clock, in nanoseconds. A lead this large means that the clock was set back. */
 const MAX_LEAD = 1_000_000_000n
 

@@ -60,7 +60,9 @@ export function toEncodedEntry(
   const { data, ...fields } = given
   // This checks and copies all other arguments before the codec runs.
   const empty = toEntry({ ...fields, payload: NO_BYTES }, options, settings, components).message
-  const writtenAt = distinctTimes(settings.clock)()
+  const time = distinctTimes(settings.clock)()
+  const writtenAt =
+    components.lightPush.newestStored?.advance(empty.contentTopic, 'writtenAt', time) ?? time
   const encoding = encodeOnce(
     { ...empty, data },
     codec as Codec<unknown>,

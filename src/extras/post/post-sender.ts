@@ -51,11 +51,13 @@ export function hasAddress(node: ServicePeers, addresses: readonly string[]): bo
 
 /** Lets an outbox send to each cluster through one light node: the latest, or an earlier one that can send its own posts while that is offline. */
 export class PostSender {
-  readonly createWrittenAt: () => bigint = distinctTimes(
-    () => this.#last?.pusher.nodeClock.now() ?? wallNow()
-  )
+  readonly createWrittenAt = (contentTopic: string): bigint => {
+    const time = this.#nextTime()
+    return this.peers?.newestStored.advance(contentTopic, 'writtenAt', time) ?? time
+  }
   /** Those between the attempts to learn a cluster. */
   readonly pauses = new Pauses()
+  readonly #nextTime = distinctTimes(() => this.#last?.pusher.nodeClock.now() ?? wallNow())
   readonly #owner: SenderOwner
   /** The open light nodes, in the order of their last use. */
   readonly #links = new Map<ServicePeers, Link>()

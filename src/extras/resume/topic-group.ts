@@ -225,6 +225,7 @@ export class TopicGroup {
       const listed = await ask()
       signal.throwIfAborted()
       context.skew.confirm(listed)
+      context.node?.servicePeers.newestStored?.note(listed)
       for (const [topic, interruptions] of began) {
         topic.reportChecked(listed, interruptions, signal)
       }

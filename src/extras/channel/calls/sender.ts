@@ -8,7 +8,8 @@ import {
   withSignals
 } from '../../../base/lib/async/deadline.ts'
 import { TimeSlices } from '../../../base/lib/async/time-slices.ts'
-import { distinctTimes } from '../../../base/lib/time.ts'
+import { later } from '../../../base/lib/ranges.ts'
+import { distinctTimes, fromMilliseconds, MAX_ARRIVAL, toDate } from '../../../base/lib/time.ts'
 import { encodeContent } from '../../../base/message/content.ts'
 import { createIdentity, identify } from '../../../base/message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../../base/message/message.ts'
@@ -34,6 +35,8 @@ const CLOSE_TIMEOUT_MS = 5_000
 export const FULL_OUTBOX_MS = 500
 /** A full outbox refuses messages if none has left for this long. */
 const STALLED_MS = 5_000
+/** How far the clock may be behind the newest stored message, in nanoseconds: a day covers a wrong time zone. */
+const MAX_LAG = 86_400_000_000_000n
 
 interface Encoded {
   readonly id: string
@@ -56,7 +59,7 @@ export class Sender<T> {
     this.#context = context
     this.#view = view
     this.#relations = relations
-    this.#nextTime = distinctTimes(context.now)
+    this.#nextTime = distinctTimes(() => this.#readClock())
     const remove = context.outbox.onChange(({ entry, previousState }) => {
       if (toShownState(entry) !== previousState && kindOf(entry) !== 'unsent') {
         this.#leftAtMs = monotonicNow()
@@ -217,8 +220,19 @@ export class Sender<T> {
     )
   }
 
+  /** Returns the time of writing in milliseconds. It comes after what the author has seen, since readers sort encrypted messages by it. */
+  #readClock(): number {
+    const { tabs, topic, now } = this.#context
+    const nowMs = now()
+    const time = fromMilliseconds(nowMs)
+    const stored = tabs.state.newestStored?.[topic.contentTopic] ?? 0n
+    const listed = this.#view.list.lastOrderBefore(time + MAX_ARRIVAL) ?? 0n
+    const seenMs = toDate(later(listed, stored - time > MAX_LAG ? 0n : stored)).getTime()
+    return seenMs > nowMs ? seenMs + 1 : nowMs
+  }
+
   async #encode(data: T, ephemeral: boolean): Promise<Encoded> {
-    const { settings, stores, tabs, topic, now } = this.#context
+    const { settings, stores, tabs, topic } = this.#context
     const { contentTopic } = topic
     const network = tabs.state.maxMessageBytes
     const limit = Math.min(
@@ -233,7 +247,7 @@ export class Sender<T> {
         ephemeral,
         maxPayloadBytes: limit
       })
-      const { id, meta } = createIdentity(content, stores.secret, now())
+      const { id, meta } = createIdentity(content, stores.secret, toDate(writtenAt).getTime())
       const message = { contentTopic, ...content, meta }
       assertMessage({ ...message, timestamp: writtenAt }, limit)
       return { id, message }

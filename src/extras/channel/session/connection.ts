@@ -22,6 +22,7 @@ import type { LeaderWork } from '../tabs/tab-group.ts'
 import type { Call, LeaderState } from '../tabs/tab-messages.ts'
 import { type Topic, toKey } from '../topics.ts'
 import { toSkewMs } from './clock.ts'
+import { followEarlyMessages } from './early-messages.ts'
 import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
 
 /** Calls of `synced` that are closer together share one redial, which would otherwise start anew for each channel. */
@@ -98,7 +99,13 @@ export class Connection implements LeaderWork {
       peerId: nodes.current?.peerId,
       networkError: nodes.current?.state.networkError,
       clockSkewMs: toSkewMs(topics, this.#clients?.lightPush.nodeClock.offsetMs),
-      maxMessageBytes: nodes.current?.servicePeers.maxMessageBytes
+      maxMessageBytes: nodes.current?.servicePeers.maxMessageBytes,
+      newestStored: Object.fromEntries(
+        this.#following.topics.map(({ contentTopic }) => [
+          contentTopic,
+          nodes.current?.servicePeers.newestStored.get(contentTopic)
+        ])
+      )
     }
   }
 
@@ -354,7 +361,7 @@ export class Connection implements LeaderWork {
 
   async #use(node: LightNode, term: AbortSignal): Promise<void> {
     const { nodes, refusals, schedule, notify } = this.connector
-    const clients = createClients(node)
+    const clients = followEarlyMessages(createClients(node), this.#components.now)
     const filter = watchSubscriptions(clients.filter, refusals)
     const replaced = new AbortController()
     const removers = [

@@ -21,6 +21,8 @@ export interface LeaderState {
   readonly networkError?: Error | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */
   readonly clockSkewMs?: number | undefined
+  /** The newest timestamp that store nodes have shown, by content topic. */
+  readonly newestStored?: Readonly<Record<string, bigint | undefined>> | undefined
   /** The limit of the network. */
   readonly maxMessageBytes?: number | undefined
 }

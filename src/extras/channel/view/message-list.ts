@@ -83,6 +83,11 @@ export class MessageList<T> {
     return copy !== undefined && copy.timestamp - order <= MAX_ARRIVAL ? copy.timestamp : order
   }
 
+  /** Returns the sort key of the last message before a time. */
+  lastOrderBefore(time: bigint): bigint | undefined {
+    return this.#shown.lastBefore(time)?.order
+  }
+
   /** Returns the content of a message, by its id or its replay id. */
   contentOf(id: string): Content<T> | undefined {
     return this.#items.get(id)?.content

@@ -21,6 +21,11 @@ export class SortedItems<Item extends { readonly id: string }> {
     return ([] as Item[]).concat(...this.#blocks)
   }
 
+  lastBefore(time: bigint): Item | undefined {
+    const { at, block, index } = this.#find(time, '')
+    return block[index - 1] ?? this.#blocks[at - 1]?.at(-1)
+  }
+
   countBefore(time: bigint): number {
     const { at, index } = this.#find(time, '')
     return this.#blocks.slice(0, at).reduce((sum, { length }) => sum + length, index)
