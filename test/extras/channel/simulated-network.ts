@@ -75,6 +75,8 @@ export class Network {
   readonly published: WakuMessage[] = []
   /** How often something goes wrong, from 0 to 1. */
   faultRate: number
+  /** True if the app has listed the nodes. Otherwise they count as discovered. */
+  isListed = false
   readonly time: FakeClock
   readonly #random: Random
   readonly #healingMs: number
@@ -262,8 +264,9 @@ export class Link {
     const link = new Link(tab)
     const peers = new FakePeers(
       network.nodes.map(
-        (node): FakePeer => ({
+        (node, index): FakePeer => ({
           peerId: node.peerId,
+          listIndex: network.isListed ? index : undefined,
           protocols: node.protocols,
           dial: () => {
             if (link.isOffline || !network.isUp(node)) {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { type Channel, openChannel, text } from 'waku-light/channel'
+import { type Channel, type Codec, openChannel, text } from 'waku-light/channel'
 import { messageHash, toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import {
   decodeLightPushRequest,
@@ -26,6 +26,14 @@ describe('openChannel, as time passes', () => {
   let time: FakeClock
   let network: Network
   let restore: () => void
+  const writtenAtsMs: number[] = []
+  const codec: Codec<string> = {
+    ...text(),
+    encode(data, context) {
+      writtenAtsMs.push(Number(context!.writtenAt / 1_000_000n))
+      return text().encode(data)
+    }
+  }
 
   beforeEach(() => {
     time = new FakeClock({ startMs: START_MS })
@@ -49,7 +57,7 @@ describe('openChannel, as time passes', () => {
     const tab = browser.openTab()
     const opening = tab.run(() =>
       openChannel(TOPIC, {
-        codec: text(),
+        codec,
         storage: browser.name,
         connect: async () => {
           if (browser.isOffline) {
@@ -137,6 +145,23 @@ describe('openChannel, as time passes', () => {
     const message = channel.messages.at(-1)
     expect(message).to.include({ data: 'hello', status: 'stored' })
     expect(message?.sentAt.getTime()).to.be.closeTo(sentMs, MAX_DELAY_MS)
+  })
+
+  it('dates a message after the stored ones in a second tab whose clock is an hour behind', async () => {
+    network.isListed = true
+    const ben = await open(new Browser('ben', time))
+    const asking = ben.send('question')
+    await pass(MINUTE)
+    await asking
+    const ann = new Browser('ann', time)
+    ann.clockMs = -60 * MINUTE
+    await open(ann)
+    const second = await open(ann)
+    const answering = [...ann.tabs][1]!.run(() => second.send('answer'))
+    await pass(MINUTE)
+    await answering
+    const [question] = ben.messages
+    expect(writtenAtsMs.at(-1)).to.equal(question!.sentAt.getTime() + 1)
   })
 
   describe('with a stranger', () => {
