@@ -4,7 +4,7 @@
 import type { Place } from '../model/place.ts'
 
 /** For each end of a page, while nothing is known about its neighbours. */
-const SPARE_MESSAGES = 5
+export const SPARE_MESSAGES = 5
 export const MAX_SPARE_MESSAGES = 10
 
 /** At a node with a strict order, one message shows that history goes on. The other makes up for an entry that is rejected. */
