@@ -76,7 +76,8 @@ export interface Codec<T, Input = T> {
    * `keyId`.
    *
    * When the `keyId` changes, `useChannel` opens a new channel. Channels that share a topic but
-   * have different `keyId`s count their unread messages separately.
+   * have different `keyId`s count their unread messages separately. A query that resumes from a
+   * `position` goes back for the messages that a codec with another `keyId` has skipped.
    */
   readonly keyId?: string | undefined
   /**

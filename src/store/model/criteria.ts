@@ -126,6 +126,6 @@ export function digestSplit(subQueries: readonly SubQuery[]): string {
   return digest(subQueries.map(({ pubsubTopic, contentTopics }) => [pubsubTopic, ...contentTopics]))
 }
 
-function digest(value: unknown): string {
+export function digest(value: unknown): string {
   return toHex(sha256(encodeText(JSON.stringify(value))).subarray(0, 8))
 }

@@ -3,6 +3,7 @@ import { toHex } from '../../base/lib/bytes.ts'
 import { definedOnly } from '../../base/lib/checks.ts'
 import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
+import type { TrackedWalk } from './skips.ts'
 
 /** A {@link RejectedEntry} on a decoded page, which has its hash as a hex string. */
 export type PlainRejectedEntry = Omit<RejectedEntry, 'messageHash'> & {
@@ -25,7 +26,7 @@ export interface DecodedQueryPage<T = unknown>
 
 /** Decodes each page as it is pulled. */
 export async function* decodePages(
-  pages: AsyncIterable<MessagePage>,
+  { pages, mark }: TrackedWalk,
   decoder: MessageDecoder
 ): AsyncGenerator<DecodedQueryPage> {
   for await (const page of pages) {
@@ -33,7 +34,7 @@ export async function* decodePages(
     yield {
       ...(await decoder.decodeAll(page.messages)),
       rejected: page.rejected.map(toPlainRejected),
-      ...definedOnly({ position, completeness, missingPeerIds, peerId, protocol })
+      ...definedOnly({ position: mark(position), completeness, missingPeerIds, peerId, protocol })
     }
   }
 }

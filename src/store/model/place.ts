@@ -6,7 +6,7 @@ import type { DecodedMessage } from '../../base/message/decoded-message.ts'
 import { MESSAGE_HASH_BYTES } from '../../base/message/message.ts'
 import type { SortKey } from '../../base/message/order.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { isPosition } from './position.ts'
+import { parseToken } from './position.ts'
 
 /** A point in history to read a page from: another page's cursor, a time or a message. */
 export type PageTarget = string | TimeInput | SortKey | Pick<DecodedMessage, 'anchor'>
@@ -45,7 +45,7 @@ export function toPlace(target: PageTarget, side: number, parameter: string): Pl
     if (anchor !== undefined) {
       return placeAt(anchor, anchor.isMessage ? side : anchor.side)
     }
-    if (isPosition(text)) {
+    if (parseToken(text)) {
       const problem =
         'is a query position, which only query() and queryPages() accept; pass a cursor such as page.older'
       throw new InvalidArgumentError(parameter, problem)

@@ -58,6 +58,8 @@ export interface WalkPosition {
   /** Messages after `last` that were delivered too: their names of eight characters, and times that are not before theirs. */
   readonly recent?: ReadonlyMap<string, bigint>
   readonly gap?: Gap | undefined
+  /** Set if a codec has skipped messages after the token `since` (null for the beginning). `keys` is a digest of its keys. */
+  readonly skip?: readonly [since: string | null, keys: string] | undefined
 }
 
 /** The part of a walk that was read without some of the listed nodes. */
@@ -128,7 +130,8 @@ export const SECOND = 1_000_000_000n
 
 /**
  * The JSON in a token. Undefined array elements become null. Version 1 has one `bound` for all requests, and ends before `limit` and
- * `recent`. A word of `recent` is a name, then a time in seconds in base 36. Version 3 adds `gap`, and is only written if there is one.
+ * `recent`. A word of `recent` is a name, then a time in seconds in base 36. Version 3 adds `gap`, and version 4 `skip`. Each is
+ * only written if there is one.
  */
 type TokenContent = readonly [
   version: number,
@@ -157,15 +160,17 @@ type TokenContent = readonly [
       ]
     | null,
   recent?: string,
-  gap?: readonly [since: string, retryAtMs: number, ...listIndexes: number[]]
+  gap?: Nullable<readonly [since: string, retryAtMs: number, ...listIndexes: number[]]>,
+  skip?: WalkPosition['skip']
 ]
 
 type Nullable<T> = T | null | undefined
 
 /** Encodes a position as an opaque token of URL-safe characters. */
-export function encodePosition({ digest, node, last, recent, gap }: WalkPosition): string {
+export function encodePosition({ digest, node, last, recent, gap, skip }: WalkPosition): string {
+  const version = skip ? 4 : gap ? 3 : 2
   const content: TokenContent = [
-    gap ? 3 : 2,
+    version,
     digest,
     node === undefined
       ? null
@@ -194,13 +199,14 @@ export function encodePosition({ digest, node, last, recent, gap }: WalkPosition
       recent ?? [],
       ([name, time]) => name + ((time + SECOND - 1n) / SECOND).toString(36)
     ).join(' '),
-    gap && [gap.since, gap.retryAtMs, ...gap.listIndexes]
+    gap && [gap.since, gap.retryAtMs, ...gap.listIndexes],
+    skip
   ]
-  return toBase64(encodeText(JSON.stringify(gap ? content : content.slice(0, -1))))
+  return toBase64(encodeText(JSON.stringify(content.slice(0, 3 + version))))
 }
 
 /**
- * Decodes a token.
+ * Decodes a token. If it has a `skip`, the result is the position before the skipped messages.
  *
  * @param digest - the digest of the current criteria and direction
  * @throws an {@link InvalidArgumentError} if it is not a token of {@link encodePosition}, or
@@ -220,26 +226,29 @@ export function decodePosition(token: string, digest: string): WalkPosition {
       'comes from a query with different criteria or a different direction'
     )
   }
-  return position
+  const [since] = position.skip ?? []
+  return since === undefined
+    ? position
+    : since === null
+      ? { digest }
+      : decodePosition(since, digest)
 }
 
-export function isPosition(text: string): boolean {
-  return parseToken(text) !== undefined
-}
-
-function parseToken(token: string): WalkPosition | undefined {
+/** Returns undefined for anything but a token. */
+export function parseToken(token: string): WalkPosition | undefined {
   try {
     // Anything that does not have this shape throws below, or its digest differs.
-    const [version, digest, node, last, recent = '', gap] = JSON.parse(
+    const [version, digest, node, last, recent = '', gap, skip] = JSON.parse(
       new TextDecoder().decode(fromBase64(unwrap(token)))
     ) as TokenContent
-    return [1, 2, 3].includes(version)
+    return [1, 2, 3, 4].includes(version)
       ? {
           digest,
           node: node ? toNode(node) : undefined,
           last: last ? toLast(last) : undefined,
           recent: toRecent(recent),
-          ...(version === 3 && { gap: toGap(gap as NonNullable<typeof gap>, digest) })
+          ...((version === 3 || gap) && { gap: toGap(gap as NonNullable<typeof gap>, digest) }),
+          ...(version === 4 && { skip: [...(skip as NonNullable<typeof skip>)] })
         }
       : undefined
   } catch {

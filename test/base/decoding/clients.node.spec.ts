@@ -23,6 +23,7 @@ import { collect, failureOf } from '../../helpers/collect.ts'
 import { startHistoryNode } from '../../helpers/history-node.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { dataOf, put } from '../../store/follow/feed.ts'
+import { parsePosition } from '../../store/merge/listed-nodes.ts'
 
 describe('the clients with a codec, at a service node', () => {
   const cleanups: (() => unknown)[] = []
@@ -124,6 +125,85 @@ describe('the clients with a codec, at a service node', () => {
     const rest = await read(pages[0]!.position)
     expect(rest.flatMap(({ messages }) => dataOf(messages))).to.deep.equal([2, 3])
     expect(rest.at(-1)).to.include({ completeness: 'complete' })
+  })
+
+  describe('resume at a position with other keys', () => {
+    const right = encrypted(text(), { key })
+    const wrong = encrypted(text(), { key: createKey() })
+    let position: string | undefined
+    let total: number
+    beforeEach(() => {
+      position = undefined
+      total = 0
+    })
+
+    async function post(codec: Codec<string>, data: string): Promise<void> {
+      await lightPush.push({ contentTopic, data }, { codec })
+      await readPage(codec, ++total)
+    }
+
+    /** Starts a query for each page, which must still get past skipped messages. */
+    async function run(codec: Codec<string>): Promise<string> {
+      for (let found = ''; ;) {
+        for await (const page of store.queryPages(criteria, { codec, position, pageLimit: 1 })) {
+          found += dataOf(page.messages).join('')
+          position = page.position
+          if (page.completeness !== 'more') return found
+          break
+        }
+      }
+    }
+
+    for (const [name, codec] of Object.entries({ 'a wrong key': wrong, 'no key': text() })) {
+      it(`and get what ${name} has skipped, once`, async () => {
+        await post(right, 'a')
+        expect([await run(codec), await run(right)]).to.deep.equal(['', 'a'])
+        await post(right, 'b')
+        await post(right, 'c')
+        expect([await run(codec), await run(codec)]).to.deep.equal(['', ''])
+        expect(await collect(store.query(criteria, { position }))).to.have.length(2)
+        const found = await collect(store.query(criteria, { codec: right, position }))
+        expect(dataOf(found)).to.deep.equal(['b', 'c'])
+        expect([await run(right), await run(right)]).to.deep.equal(['bc', ''])
+      })
+    }
+
+    it('and go back for an added key, but not for a signing key', async () => {
+      const both: Codec<string> = {
+        ...right,
+        keyId: `${right.keyId} ${wrong.keyId}`,
+        decode: async (message) => {
+          try {
+            return await right.decode(message)
+          } catch {
+            return await wrong.decode(message)
+          }
+        }
+      }
+      await post(right, 'a')
+      expect(await run(right)).to.equal('a')
+      await post(wrong, 'b')
+      await post(right, 'c')
+      expect(await run(right)).to.equal('c')
+      expect(await run(encrypted(text(), { key, signingKey: ada.privateKey }))).to.equal('')
+      expect([await run(both), await run(both)]).to.deep.equal(['bc', ''])
+    })
+
+    it('and keep format 2 unless a key may be missing', async () => {
+      await post(text(), 'a')
+      await run(json())
+      expect(parsePosition(position!)[0]).to.equal(2)
+      await post(right, 'b')
+      expect(await run(right)).to.equal('b')
+      expect(parsePosition(position!)[0]).to.equal(2)
+      await post(right, 'c')
+      await run({ ...wrong, keyId: 'secret' })
+      expect(parsePosition(position!)[0]).to.equal(4)
+      expect(JSON.stringify(parsePosition(position!))).not.to.contain('secret')
+      await failureOf('ERR_INVALID_ARGUMENT', () =>
+        collect(store.query({ contentTopics: ['/app/1/other/json'] }, { codec: right, position }))
+      )
+    })
   })
 
   it('export plain JSON from nodes whose histories differ', async () => {

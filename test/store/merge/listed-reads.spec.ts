@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { ClosedError, ConnectionError } from 'waku-light/errors'
-import { toHex, type WakuMessage } from 'waku-light/message'
+import { text, toHex, type WakuMessage } from 'waku-light/message'
 import { type MessagePage, parallel, StoreClient, sources } from 'waku-light/store'
 import { decodeStoreQueryRequest } from 'waku-light/wire'
 import { Archive, STORE_PROTOCOLS } from '../../helpers/archive.ts'
@@ -253,6 +253,28 @@ describe('reads of two listed nodes', () => {
       })
       expect(await readRest(error.position, '')).to.deep.equal(hashesAt(2, 3, 4, 5))
     })
+
+    for (const method of ['query', 'queryPages'] as const) {
+      it(`where a wrong key began to skip, from the error of ${method}`, async () => {
+        const { position } = await readPages('')
+        const wrong = { keyId: 'wrong', decode: () => expect.fail() }
+        const onProgress = ({ type }: { type: string }) => {
+          if (type === 'codec:undecodable') down = down ? '01' : '0'
+        }
+        const given = { codec: wrong, position, pageLimit: 1, onProgress }
+        const error = await failureOf('ERR_INCOMPLETE_HISTORY', () =>
+          collect<unknown>(
+            method === 'query' ? store.query(CRITERIA, given) : store.queryPages(CRITERIA, given)
+          )
+        )
+        down = ''
+        const readWith = async (keyId: string) => {
+          const options = { codec: { ...text(), keyId }, position: error.position }
+          return (await collect(store.query(CRITERIA, options))).map(({ data }) => data).join('')
+        }
+        expect([await readWith('right'), await readWith('wrong')]).to.deep.equal(['2345', '345'])
+      })
+    }
   })
 
   it('stop listing hashes at the end of a long time range', async () => {
