@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { createMemoryArchive } from 'waku-light/archive'
 import { openChannel, text } from 'waku-light/channel'
 import { encrypted } from 'waku-light/encryption'
 import { FilterClient } from 'waku-light/filter'
@@ -6,6 +7,7 @@ import { LightPushClient } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createOutbox, memoryStorage } from 'waku-light/outbox'
 import { createPoster } from 'waku-light/post'
+import { createResume } from 'waku-light/resume'
 import { createFeed, StoreClient } from 'waku-light/store'
 import { ROOM, Setting } from './bad-nodes.ts'
 import type { WorldInit } from './world.ts'
@@ -85,6 +87,7 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
     ] as const) {
       it(`follows its question with ${name}, if the clocks are off by ${skewMs} and ${leadMs} ms`, async () => {
         const { world, node, wait, ask, read } = await start({ skewMs })
+        await ask(-60_000)
         const send = await wait(Promise.resolve(open(node)))
         await world.clock.pass(5_000)
         await ask(leadMs)
@@ -96,7 +99,7 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
           await wait(send(data))
         }
         await world.clock.pass(5_000)
-        const { messages } = await read()
+        const messages = (await read()).messages.slice(1)
         expect(messages.map(({ data }) => data)).to.deep.equal(['question', ...'abcdefghijk'])
         const times = messages.map(({ writtenAt }) => writtenAt!)
         expect(times).to.deep.equal(times.toSorted((a, b) => a - b))
@@ -115,14 +118,32 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
     expect(timestamp! % MS).to.equal(0n)
   })
 
-  it('keeps the order of its own messages when it reads one of them', async () => {
+  it('keeps the order of its own messages while the clock catches up', async () => {
     const { world, ask, read, push } = await start()
-    await ask(15_000)
+    await ask(10_000)
     await read()
-    await push()
+    const times: bigint[] = []
+    for (let count = 0; count < 12; count++) {
+      times.push((await push()).timestamp!)
+      await world.clock.pass(2_000)
+    }
+    expect(times).to.deep.equal(times.toSorted((a, b) => Number(a - b)))
+    expect(Number(times.at(-1)! / MS)).to.be.below(Date.now())
+  })
+
+  it('follows a live message once resume has found it in a store', async () => {
+    const { world, node, ask, push } = await start()
+    const clients = { node, store: new StoreClient(node), filter: new FilterClient(node) }
+    const components = { ...clients, archive: await createMemoryArchive() }
+    const resume = createResume(components, { ...CRITERIA, name: 'room', intervalMs: 5_000 })
+    const following = new AbortController()
+    setting.keep({ close: async () => following.abort() })
+    await ask(-60_000)
+    resume.follow({ signal: following.signal }).catch(() => {})
     await world.clock.pass(2_000)
-    const [unread] = await Promise.all([push(), read()])
-    expect((await push()).timestamp! > unread.timestamp!).to.equal(true)
+    const question = await ask(19_000)
+    await world.clock.pass(6_000)
+    expect((await push()).timestamp! > question).to.equal(true)
   })
 
   it("keeps the device's time if that is later, or if the stored one is more than 20 s ahead", async () => {
