@@ -51,7 +51,7 @@ export async function history(context: Context): Promise<number> {
       contentTopics.map((topic) => findPubsubTopic(target, network, topic))
     )
     const criteria = {
-      contentTopics: contentTopics.length > 0 ? contentTopics : undefined,
+      ...(contentTopics.length > 0 && { contentTopics }),
       pubsubTopic: chosenPubsubTopic(target, network),
       ...range
     }

@@ -1,6 +1,6 @@
 // Names the cure for common mistakes. Only `StoreClient`, `follow` and feeds use it.
 
-import { assertKnownKeys, assertObject } from '../base/lib/checks.ts'
+import { assertKnownKeys, assertObject, assertTopicsDefined } from '../base/lib/checks.ts'
 import { type Criteria, normalizeCriteria, type StoreCriteria } from './model/criteria.ts'
 
 const CRITERIA = ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd']
@@ -33,6 +33,7 @@ export function checkCall(
   assertObject('options', options)
   assertKnownKeys(criteria, CRITERIA, 'criteria.', addCure(known, 'options, after the criteria'))
   assertKnownKeys(options, known, '', addCure(CRITERIA, 'criteria'))
+  assertTopicsDefined(criteria, 'criteria.')
   return normalizeCriteria(criteria)
 }
 

@@ -61,7 +61,7 @@ export async function readLastOnce(
   const timeoutMs = 300 + random.int(1_200)
   const held = await fleet.readArchives()
   const delivered: string[] = []
-  const call = client.store.last({ contentTopics }, count, { timeoutMs })
+  const call = client.store.last(contentTopics ? { contentTopics } : {}, count, { timeoutMs })
   const outcome = await monitor.waitForCall(name, timeoutMs * 10, call)
   if (outcome.is === 'value') {
     outcome.value.toReversed().forEach((message: StoredMessage) => {

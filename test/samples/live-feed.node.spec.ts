@@ -258,6 +258,29 @@ describe('the live feed in React [slow]', () => {
     }
   })
 
+  it('waits while its topics are undefined, also beside a feed of all topics or of none', async () => {
+    const service = await open(1)
+    await provideNode(service.address)
+    const lists = {
+      all: 'node, {}, { codec }',
+      none: 'node, { contentTopics: [] }, { codec }',
+      a: 'node, { contentTopics: globalThis.rooms }, { codec }'
+    }
+    await call('probe', lists)
+    await says('all', 'ready ready m0 1')
+    await says('none', 'ready ready')
+    expect(await takeRenders('a')).to.deep.equal(['loading'])
+    for (const [rooms, words] of [
+      [[TOPIC], 'ready ready m0 1'],
+      [undefined, 'loading ready'],
+      [[], 'ready ready']
+    ] as const) {
+      await tab.evaluate(`globalThis.rooms = ${JSON.stringify(rooms)}`)
+      await call('probe', lists)
+      await says('a', words)
+    }
+  })
+
   it('fails for a date that changes on every render', async () => {
     const service = await open(1)
     await provideNode(service.address)

@@ -10,7 +10,7 @@ import { Resources } from '../../service-node/test/helpers/resources.ts'
 import { collect, failure, failureOf } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
-describe('an empty list of content topics', () => {
+describe('an empty or undefined list of content topics', () => {
   const resources = new Resources()
   const none = { contentTopics: [] }
   const requests: string[] = []
@@ -73,6 +73,32 @@ describe('an empty list of content topics', () => {
     expect(subscription.state).to.deep.equal({ peerIds: [], missingTopics: [] })
     await subscription.close()
     expect(requests).to.deep.equal([])
+  })
+
+  it('is an error if it is undefined, but other criteria may be', async () => {
+    const loading = { contentTopics: undefined }
+    const archive = createMemoryArchive()
+    for (const call of [
+      () => store.page(loading),
+      () => store.page({ ...loading, pubsubTopic: '/waku/2/rs/0/0' }),
+      () => store.last(loading, 1),
+      () => store.count(loading),
+      () => store.query(loading),
+      () => store.queryPages(loading),
+      () => store.queryHashes(loading),
+      () => store.has([hash], { within: loading }),
+      () => store.lookup([hash], { within: loading }),
+      () => follow(store, loading),
+      () => createFeed(store, loading, { codec: text() }),
+      () => createResume({ archive, store, node }, loading),
+      () => collect(archive.walk(loading)),
+      () => collect(archive.walkKeys(loading))
+    ] as (() => unknown)[]) {
+      const { message } = await failureOf('ERR_INVALID_ARGUMENT', call)
+      expect(message).to.match(/contentTopics is undefined; wait .* or omit the key/)
+    }
+    expect(requests).to.deep.equal([])
+    expect(await store.count({ pubsubTopic: undefined, timeStart: undefined })).to.equal(1)
   })
 
   it('archives nothing, and claims nothing about all topics', async () => {

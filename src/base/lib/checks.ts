@@ -48,6 +48,19 @@ export function assertKnownKeys(
   throw new InvalidArgumentError(prefix + key, `is not a known option; ${advice}`)
 }
 
+/** True for `{ contentTopics: rooms?.map(toTopic) }` while `rooms` is loading. */
+export function hasUndefinedTopics(criteria: { readonly contentTopics?: unknown }): boolean {
+  return 'contentTopics' in Object(criteria) && criteria.contentTopics === undefined
+}
+
+/** @throws an {@link InvalidArgumentError} if an app's `contentTopics` is undefined, which would match other apps' messages */
+export function assertTopicsDefined(criteria: object, prefix = ''): void {
+  if (hasUndefinedTopics(criteria) && !(DERIVED in criteria)) {
+    const problem = 'is undefined; wait until you have the topics, or omit the key to match all'
+    throw new InvalidArgumentError(`${prefix}contentTopics`, problem)
+  }
+}
+
 /**
  * Checks a switch. The text "false", as it comes from an environment variable or a form, would turn it on.
  *

@@ -99,8 +99,8 @@ export interface ArchivePosition {
 
 /** The filter and direction for {@link Archive.walk}. An empty filter matches every message. */
 export interface ArchiveCriteria {
-  /** Matches messages on any of these content topics. An empty list matches all topics. */
-  readonly contentTopics?: readonly string[] | undefined
+  /** The content topics to match. An empty list matches nothing, and `undefined` is an error. */
+  readonly contentTopics?: readonly string[]
   /** Matches only messages on this pubsub topic. */
   readonly pubsubTopic?: string | undefined
   /** The start of the time range (inclusive). */

@@ -1,6 +1,7 @@
 import {
   assertInteger,
   assertKnownKeys,
+  assertTopicsDefined,
   DERIVED,
   definedOnly,
   isBytes
@@ -92,6 +93,7 @@ export function toHashes(hashes: readonly Uint8Array[]): Uint8Array<ArrayBuffer>
 /** Checks the criteria of a walk. */
 export function toSelection(criteria: ArchiveCriteria = {}): Selection {
   assertKnownKeys(criteria, CRITERIA, 'criteria.')
+  assertTopicsDefined(criteria, 'criteria.')
   const toBound = DERIVED in criteria ? toTimestamp : toNanoseconds
   const { contentTopics = [], pubsubTopic, direction = 'forward' } = criteria
   const forward = direction === 'forward'

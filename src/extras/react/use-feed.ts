@@ -1,5 +1,6 @@
 import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 import { every, wallNow } from '../../base/lib/async/clock.ts'
+import { hasUndefinedTopics } from '../../base/lib/checks.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
@@ -32,6 +33,8 @@ const LOOP = 'or options change on every render; store values such as `new Date(
  *
  * @param node - a light node, or a promise that resolves to one. Without a light node, for example
  * on a server, the hook returns the messages from `initialPage`.
+ * @param criteria - the messages to list. While `contentTopics` is `undefined`, the hook reads
+ * nothing and its status is `loading`. Omit the key to match all topics.
  *
  * @example
  * ```ts
@@ -44,11 +47,15 @@ const LOOP = 'or options change on every render; store values such as `new Date(
  */
 export function useFeed<T, Input = T>(
   node: LightNode | PromiseLike<LightNode | undefined> | null | undefined,
-  criteria: Omit<StoreCriteria, 'timeEnd'>,
+  criteria: Omit<StoreCriteria, 'timeEnd' | 'contentTopics'> & {
+    readonly contentTopics?: readonly string[] | undefined
+  },
   options: UseFeedOptions<T, Input>
 ): UseFeedResult<T, Input> {
   const [component, setComponent] = useState({})
-  const key = describe(criteria, options)
+  const isWaiting = hasUndefinedTopics(criteria)
+  const known = isWaiting ? { ...criteria, contentTopics: [] } : criteria
+  const key = `${isWaiting} ${describe(known, options)}`
   const given = useNode(node)
   const outcome = useLoopCheck(key) ?? given
   const page = options?.initialPage
@@ -57,9 +64,10 @@ export function useFeed<T, Input = T>(
   const first = useMemo(() => latest, [key])
   useEffect(() => void (first.node ??= given.node))
   const isOwn = first.key === key && (first.node ?? given.node) === given.node
-  const settings = { ...options, initialPage: isOwn ? first.page : undefined }
+  const settings = { ...options, initialPage: isOwn && !isWaiting ? first.page : undefined }
   const source = useMemo(
-    () => createFeedSource(outcome, { key, component, criteria, options: settings }),
+    () =>
+      createFeedSource(outcome, { key, component, criteria: known, options: settings, isWaiting }),
     [outcome.node, outcome.error, key, component]
   )
   const state = useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)

@@ -18,9 +18,9 @@ const MAX_CONTENT_TOPICS = 10
 export interface StoreCriteria {
   /**
    * The content topics to match. You can list any number of them. An empty list matches nothing,
-   * and sends no request. Omit the list to match all topics.
+   * and sends no request. Omit the key to match all topics: `undefined` is an error.
    */
-  readonly contentTopics?: readonly string[] | undefined
+  readonly contentTopics?: readonly string[]
   /** The pubsub topic (shard) to read from. By default, it is derived from each content topic. */
   readonly pubsubTopic?: string | undefined
   /** The start of the time range, inclusive. */

@@ -1,4 +1,5 @@
-// Every option accepts `undefined`, also under `exactOptionalPropertyTypes`.
+// Every option but `contentTopics` accepts `undefined`, also under `exactOptionalPropertyTypes`.
+import type { ArchiveCriteria } from 'waku-light/archive'
 import type { ChannelOptions } from 'waku-light/channel'
 import type { FilterCriteria, FilterOptions } from 'waku-light/filter'
 import type { OutgoingMessage, PushOptions } from 'waku-light/light-push'
@@ -38,13 +39,15 @@ type All =
   | Strict<OutgoingMessage>
   | Strict<PushOptions>
   | Strict<WalkOptions>
-  | Strict<ResumeOptions>
+  | Exclude<Strict<ResumeOptions>, 'contentTopics'>
   | Strict<PagesOptions>
   | Strict<LastOptions>
   | Strict<LookupOptions>
   | Strict<SourcesOptions>
-  | Strict<StoreCriteria>
+  | Exclude<Strict<StoreCriteria>, 'contentTopics'>
   | Strict<WakuMessage>
 
 const rejected: [All] extends [never] ? 'none' : All = 'none'
-export default rejected
+const topics: Strict<ArchiveCriteria> & Strict<ResumeOptions> & Strict<StoreCriteria> =
+  'contentTopics'
+export default [rejected, topics]
