@@ -35,7 +35,7 @@ describe('clients and service peers without valid components', () => {
       () => new LightPushClient(pending),
       () => new FilterClient(pending),
       () => createServicePeers(pending, { serviceNodes: [] }),
-      () => createSync({ node: pending, archive }),
+      () => createSync({ node: pending, archive }, { contentTopics: 'all' }),
       () => createResume({ node: pending, archive, store }),
       () => createResume({ archive: pending, store })
     ]) {

@@ -73,7 +73,11 @@ const CALLS: [string, (keyof typeof METHODS)[], (parts: Parts) => unknown][] = [
     (p) => createResume({ ...p, archive: createMemoryArchive() })
   ],
   ['createReceiver', ['store', 'filter'], (p) => createReceiver(p)],
-  ['createSync', ['store'], (p) => createSync({ ...p, archive: createMemoryArchive() })]
+  [
+    'createSync',
+    ['store'],
+    (p) => createSync({ ...p, archive: createMemoryArchive() }, { contentTopics: 'all' })
+  ]
 ]
 
 describe('the parts that an app passes to the library', () => {
@@ -192,7 +196,7 @@ describe('the parts that an app passes to the library', () => {
         () => new FilterClient(own),
         () => createResume({ ...createParts(), node: own, archive }),
         () => createReceiver({ ...createParts(), node: own }),
-        () => createSync({ node: own, archive }),
+        () => createSync({ node: own, archive }, { contentTopics: 'all' }),
         async () => {
           const channel = await openChannel(TOPIC, { codec, connect: async () => own })
           throw await waitFor('the error', () => channel.status.error).finally(() =>

@@ -23,6 +23,11 @@ const UPGRADES = [
     step: 'If you change a result or extend its type, use `PushDetails` instead.',
     samples: ['docs/reference/limits.md:45'],
     edit: (code: string) => code.replace('let result', "$&: import('waku-light').PushDetails")
+  },
+  {
+    step: "To go on syncing every app's messages, pass `{ contentTopics: 'all' }`.",
+    samples: ['docs/more/sync.md:14'],
+    edit: (code: string) => code.replace('new StoreClient(node) }', "$&, { contentTopics: 'all' }")
   }
 ]
 

@@ -44,7 +44,7 @@ describe('a service node on a network that allows 1 MiB', () => {
     for (const archive of [full, empty]) {
       const node = await createLightNode({ serviceNodes: service.multiaddrs, network: NETWORK })
       resources.add(() => node.close())
-      const sync = await createSync({ node, archive }, { automatic: false })
+      const sync = await createSync({ node, archive }, { contentTopics: 'all', automatic: false })
       resources.add(() => sync.close())
       await sync.syncNow()
       await waitFor('the message at the node', () => service.messageCount() === 1)

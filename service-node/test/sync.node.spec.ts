@@ -86,7 +86,7 @@ describe('sync', () => {
     const store = withStore ? new StoreClient(node) : undefined
     const running = await createSync(
       { node, archive, store },
-      { automatic: false, platform: { locks: undefined }, ...options }
+      { contentTopics: 'all', automatic: false, platform: { locks: undefined }, ...options }
     )
     resources.add(() => running.close())
     return running

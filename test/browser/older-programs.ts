@@ -43,7 +43,9 @@ export async function runPrograms(url: string): Promise<Record<string, string>> 
     },
     async sync() {
       const { node, store } = await connect()
-      const sync = keep(await createSync({ node, store, archive: createMemoryArchive() }))
+      const sync = keep(
+        await createSync({ node, store, archive: createMemoryArchive() }, { contentTopics: 'all' })
+      )
       return (await sync.syncNow()).rounds > 0
     },
     archive: async () => (await keep(await createIndexedDbArchive(`${name}-a`)).count()) === 0,

@@ -39,7 +39,11 @@ describe("js-waku's libp2p 2", () => {
     const streamHost = await (await import(url.href)).createLibp2p({ start: false })
     const calls = [
       () => createServicePeers(streamHost, { serviceNodes: [] }),
-      () => createSync({ node: { streamHost }, archive: createMemoryArchive() })
+      () =>
+        createSync(
+          { node: { streamHost }, archive: createMemoryArchive() },
+          { contentTopics: 'all' }
+        )
     ]
     for (const call of calls) {
       expect(String(await caught(call()))).to.match(

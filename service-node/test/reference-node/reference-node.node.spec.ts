@@ -392,7 +392,10 @@ describe('the scripted reference node [slow]', () => {
     node.archive.add(theirs, TOPIC)
     const archive = createMemoryArchive()
     await archive.putMany([{ ...ours, pubsubTopic: TOPIC, messageHash: messageHash(TOPIC, ours) }])
-    const sync = await createSync({ node: await connect(node), archive }, { automatic: false })
+    const sync = await createSync(
+      { node: await connect(node), archive },
+      { contentTopics: 'all', automatic: false }
+    )
     resources.add(() => sync.close())
     expect(await sync.syncNow()).to.include({ received: 1, sent: 1 })
     await waitFor('our message at the node', () => node.archive.rows.length === 2)

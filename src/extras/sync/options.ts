@@ -5,6 +5,7 @@ import {
   assertNode,
   assertPositive,
   assertText,
+  assertTopicsDefined,
   definedOnly
 } from '../../base/lib/checks.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
@@ -84,12 +85,20 @@ const DEFAULT_NUMBERS = {
   maxEntries: 1_000_000
 } as const
 
-/** Options for {@link createSync}. All durations are in milliseconds. */
+/**
+ * Options for {@link createSync}. Either `contentTopics` or `pubsubTopics` is required. All durations
+ * are in milliseconds.
+ */
 export interface SyncOptions {
-  /** The pubsub topics to sync. Defaults to all pubsub topics. An empty list is an error. */
-  readonly pubsubTopics?: readonly string[] | undefined
-  /** The content topics to sync. Defaults to all content topics. An empty list is an error. */
-  readonly contentTopics?: readonly string[] | undefined
+  /** The pubsub topics to sync. An empty list is an error. @default 'all' */
+  readonly pubsubTopics?: readonly string[] | 'all' | undefined
+  /**
+   * The content topics to sync. `'all'` includes those of other apps. An empty list or `undefined`
+   * is an error.
+   *
+   * @default 'all'
+   */
+  readonly contentTopics?: readonly string[] | 'all'
   /**
    * Whether to also accept sync sessions that peers initiate. If you turn this on, other nodes will
    * choose this node as a sync partner, so leave it off in a web page.
@@ -160,7 +169,10 @@ export interface SyncPlatform {
 
 /** Options with all defaults filled in. */
 export type SyncSettings = SyncPlatform & {
-  readonly [Name in keyof Omit<SyncOptions, 'platform'>]-?: NonNullable<SyncOptions[Name]>
+  readonly [Name in keyof Omit<SyncOptions, 'platform'>]-?: Exclude<
+    SyncOptions[Name],
+    'all' | undefined
+  >
 }
 
 /** @throws an {@link InvalidArgumentError} naming the invalid option */
@@ -173,39 +185,46 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
       MAX_TRANSFER_BYTES,
       (node?.servicePeers?.maxMessageBytes ?? 0) + 1024
     ),
-    pubsubTopics: [],
-    contentTopics: [],
     serve: false,
     automatic: true,
     lockName: 'waku-light:sync'
   }
-  assertKnownKeys(given, Object.keys(defaults))
+  assertKnownKeys(given, ['contentTopics', 'pubsubTopics', ...Object.keys(defaults)])
+  if (given.contentTopics === undefined && given.pubsubTopics === undefined) {
+    const problem = "is required; list your app's topics, or pass 'all' to sync other apps' too"
+    throw new InvalidArgumentError('contentTopics', problem)
+  }
+  assertTopicsDefined(given)
   const settings = {
     ...defaults,
     ...definedOnly(given),
+    pubsubTopics: toTopics('pubsubTopics', given.pubsubTopics),
+    contentTopics: toTopics('contentTopics', given.contentTopics),
     now: wallNow,
     locks: globalThis.navigator?.locks,
     ...platform
   } as SyncSettings
-  for (const parameter of ['pubsubTopics', 'contentTopics'] as const) {
-    if (!Array.isArray(settings[parameter]) || given[parameter]?.length === 0) {
-      throw new InvalidArgumentError(
-        parameter,
-        'must be a non-empty array; omit it to sync all topics'
-      )
-    }
-    for (const topic of settings[parameter]) {
-      assertText(parameter, topic)
-      assertTopic(topic, parameter)
-    }
-  }
   const { jitterMs } = settings
   assertPositive({ ...settings, jitterMs: jitterMs === 0 ? 1 : jitterMs }, [
     ...Object.keys(DEFAULT_NUMBERS),
     'maxTransferBytes'
   ])
-  const { pubsubTopics, contentTopics } = settings
-  return { ...settings, pubsubTopics: [...pubsubTopics], contentTopics: [...contentTopics] }
+  return settings
+}
+
+/** Returns an empty list for all topics, as on the wire. */
+function toTopics(parameter: string, topics: readonly string[] | 'all' = 'all'): string[] {
+  if (topics === 'all') {
+    return []
+  }
+  if (!Array.isArray(topics) || topics.length === 0) {
+    throw new InvalidArgumentError(parameter, "must be a non-empty array, or 'all'")
+  }
+  return topics.map((topic: string) => {
+    assertText(parameter, topic)
+    assertTopic(topic, parameter)
+    return topic
+  })
 }
 
 /** @throws an {@link InvalidArgumentError} naming the component that is missing */

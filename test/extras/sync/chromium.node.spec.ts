@@ -94,7 +94,7 @@ describe('createSync in Chromium [slow]', () => {
         ),
         clusterId: CLUSTER,
         count: own,
-        options: init
+        options: { ...init, contentTopics: 'all' as const }
       }
     )
     return tab

@@ -39,7 +39,10 @@ describe('at the model of the reference node', () => {
     const node = await createLightNode({ network, serviceNodes: [peer.address.split('/p2p/')[0]!] })
     const archive = createMemoryArchive()
     const platform = { now: () => NOW_MS, sleep: sleepLong }
-    const sync = await createSync({ node, archive }, { automatic: false, platform, ...options })
+    const sync = await createSync(
+      { node, archive },
+      { contentTopics: 'all', automatic: false, platform, ...options }
+    )
     closing.push(
       () => node.close(),
       () => sync.close()

@@ -58,6 +58,7 @@ export async function startSync(
   const sync = await createSync(
     { node, archive, store: store && scriptStore(store) },
     {
+      contentTopics: 'all',
       automatic: false,
       platform: { now: () => NOW_MS, locks: undefined, ...platform },
       ...options

@@ -10,7 +10,7 @@ describe('IncomingMessages', () => {
 
   function create(archive = createMemoryArchive()): IncomingMessages {
     return new IncomingMessages({
-      settings: toSyncSettings(),
+      settings: toSyncSettings({ contentTopics: 'all' }),
       archive,
       index: { add: () => undefined },
       peerId: 'theirs',

@@ -50,7 +50,7 @@ describe('createSync with a peer that reads slowly', () => {
     }
     const served = await createSync(
       { node: { streamHost: libp2p }, archive: theirs },
-      { serve: true, automatic: false }
+      { contentTopics: 'all', serve: true, automatic: false }
     )
     await libp2p.start()
     const node = await createLightNode({
@@ -59,7 +59,10 @@ describe('createSync with a peer that reads slowly', () => {
     })
     const ours = createMemoryArchive()
     await ours.putMany(makeMessages(count))
-    const sync = await createSync({ node, archive: ours }, { automatic: false })
+    const sync = await createSync(
+      { node, archive: ours },
+      { contentTopics: 'all', automatic: false }
+    )
     try {
       const result = await sync.syncNow({ timeoutMs: 600_000 })
       expect(result).to.deep.include({ outcome: 'reconciled', sent: count, unsent: 0 })

@@ -6,7 +6,8 @@ import { RECONCILIATION_PROTOCOL, TRANSFER_PROTOCOL } from 'waku-light/wire'
 import { decodeSyncPayload, encodeSyncPayload } from '../../../src/base/wire/sync.ts'
 import type { SyncPayload } from '../../../src/base/wire/sync-payload.ts'
 import { encodeTransfer } from '../../../src/base/wire/sync-transfer.ts'
-import type { SyncProgress } from '../../../src/extras/sync/index.ts'
+import { createMemoryArchive } from '../../../src/extras/archive/index.ts'
+import { createSync, type SyncProgress } from '../../../src/extras/sync/index.ts'
 import {
   closeSyncs,
   makeMessages,
@@ -439,6 +440,28 @@ describe('createSync', () => {
     const options = { contentTopic: ['/app/1/chat/proto'] } as StartOptions
     const error = await startSync(new MemoryNode('ours'), [], options).catch((caught) => caught)
     expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'contentTopic' })
+  })
+
+  it("requires topics, or the word 'all'", async () => {
+    const components = { node: new MemoryNode('ours'), archive: createMemoryArchive() }
+    for (const [options, words] of [
+      [undefined, "contentTopics is required; list your app's topics, or pass 'all'"],
+      [{ pubsubTopics: undefined }, 'contentTopics is required'],
+      [{ contentTopics: undefined }, 'contentTopics is required'],
+      [{ contentTopics: undefined, pubsubTopics: [PUBSUB_TOPIC] }, 'contentTopics is undefined'],
+      [{ contentTopics: [] }, 'contentTopics must be a non-empty array'],
+      [{ contentTopics: '/app/1/chat/proto' }, 'contentTopics must be a non-empty array'],
+      [{ pubsubTopics: [] }, 'pubsubTopics must be a non-empty array']
+    ] as const) {
+      const refusal = await createSync(components, options as never).then(
+        (sync) => sync.close(),
+        String
+      )
+      expect(refusal).to.contain(`InvalidArgumentError: ${words}`)
+    }
+    for (const pubsubTopics of ['all', [PUBSUB_TOPIC]] as const) {
+      await (await createSync(components, { pubsubTopics, automatic: false })).close()
+    }
   })
 
   it('throws for a limit that is not an option', async () => {

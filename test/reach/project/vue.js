@@ -42,7 +42,7 @@ async function useParts(connect, contentTopic) {
   state.subscription = await filter.subscribe(criteria, () => {})
   state.outbox = await createOutbox({ lightPush, store, node, storage })
   state.resume = createResume({ archive, store, node }, criteria)
-  state.sync = await createSync({ node, archive, store })
+  state.sync = await createSync({ node, archive, store }, { contentTopics: 'all' })
   await lightPush.push(message)
   await state.outbox.enqueue(message)
   await archive.putMany(reactive(await store.last(criteria, 1)))

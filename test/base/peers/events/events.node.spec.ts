@@ -191,7 +191,10 @@ describe('the events of a light node', () => {
         const subscription = await new FilterClient(node).subscribe(CRITERIA, () => {})
         await push()
         await new StoreClient(node).last(CRITERIA, 1)
-        const sync = await createSync({ node, archive: createMemoryArchive() })
+        const sync = await createSync(
+          { node, archive: createMemoryArchive() },
+          { contentTopics: 'all' }
+        )
         await sync.syncNow()
         await Promise.all([sync.close(), subscription.close()])
         const { peerId, health } = node.peers[0]!
