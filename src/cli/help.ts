@@ -32,8 +32,9 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
   check: ['The default topic is /waku-light/1/check/plain.'],
   pub: [
     'A message can be up to 149 KiB, unless the network allows more.',
-    '--lines skips empty lines and strips line endings and byte order marks (BOMs). It refuses input',
-    'that starts with the BOM of UTF-16. With --json, each result includes its line number.',
+    '--lines skips empty lines and strips line endings and byte order marks (BOMs). It stops at a',
+    'line that is not UTF-8. With --json, each result includes its line number.',
+    'Without --lines, standard input is published byte for byte.',
     ...KEY_NOTES
   ],
   sub: [

@@ -66,6 +66,10 @@ export async function readTarget(
     if (topic === '') {
       throw new UsageError('the topic is empty')
     }
+    // Node has already replaced the bytes that are not UTF-8, so this would be another topic.
+    if (topic.includes('\ufffd')) {
+      throw new UsageError(`the topic "${topic}" is not valid UTF-8; pass it as UTF-8`)
+    }
     if (shard === undefined && pubsubTopic === undefined) {
       parseContentTopic(topic, `the topic "${topic}"`)
     }

@@ -50,6 +50,20 @@ describe('waku-light pub --lines', () => {
     expect(await readHistory(url, env)).to.equal('same\nsame\nhalf\nlast\n')
   })
 
+  it('stops at a line that is not UTF-8, with or without a key', async () => {
+    for (const env of [{}, { WAKU_LIGHT_KEY: formatKey(createKey()) }]) {
+      const { url } = await startNode()
+      const { stdin, ended } = startLines(url, [], { env })
+      stdin.write(Buffer.from('caf\xc3', 'latin1'))
+      stdin.end(Buffer.from('\xa9\n\ncafé\nfour\n', 'latin1'))
+      const { code, stderr } = await ended
+      expect(stderr).to.match(
+        /line 3 is not valid UTF-8; convert .*; nothing after line 1 was sent/
+      )
+      expect([code, await readHistory(url, env)]).to.deep.equal([1, 'café\n'])
+    }
+  })
+
   it('reads little ahead of the network, and says how far it got after Ctrl-C', async () => {
     const { url, service } = await startNode()
     let bytes = 0

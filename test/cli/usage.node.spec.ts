@@ -41,6 +41,7 @@ describe('waku-light: usage', () => {
     [['pub', TOPIC, 'two', 'words', ...NODE], 'quote the payload'],
     [['pub', TOPIC, 'app.log', '--lines', ...NODE], 'to publish a file, use < FILE'],
     [['pub', TOPIC, 'caf\ufffd', ...NODE], 'standard input'],
+    [['pub', '/app/1/caf\ufffd/plain', 'hi', ...NODE], 'is not valid UTF-8'],
     [['history', TOPIC, '--since', '2026-02-30', ...NODE], '--since must be'],
     [['history', TOPIC, '--since', '2026-05-01', '12:00', 'CST', ...NODE], 'the UTC offset of CST'],
     [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since was passed twice'],
