@@ -23,11 +23,21 @@ type Trials<T> = Generator<unknown, T, SchemaResult<unknown> | undefined>
 /** Without a limit, a dictionary that is turned into a list could take quadratic time. */
 const MAX_TRIALS = 200
 
+/** Up to this many keys, it is as fast to try each by itself. */
+const FEW_KEYS = 16
+
 /** Starts each path, so that no text of a user looks like one. */
 const ROOT = '\0'
 
 /** A schema that uses a key either refuses this value, or gives another output. */
 const toOddValue = ({ path }: Field): unknown => [{ '': path }]
+/** Unlike an odd value, this one usually passes a union, and shows in the output. */
+const toNearValue = ({ owner, key }: Field): unknown =>
+  typeof owner[key] === 'object'
+    ? owner[key]
+    : typeof owner[key] === 'boolean'
+      ? !owner[key]
+      : (owner[key] as number) + 1
 const isLeft = ({ owner, key }: Field): boolean => Object.hasOwn(owner, key)
 
 /** Removes the keys that make no difference to the schema's output. Returns a promise only if the schema does. */
@@ -52,9 +62,14 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
     return encoded
   }
   // If no value is lost, and the start of a long message has no dropped key, then keys were only renamed.
-  if (missing.length > 100 && hasAllValues(output, data)) {
-    const start = JSON.stringify(data, shorten)
-    const result = start.length < encoded.length / 2 ? yield JSON.parse(start) : undefined
+  if (missing.length > 100) {
+    const keys = new Set<string>()
+    const start = JSON.stringify(
+      data,
+      (key, value: unknown) => keys.add(key) && shorten(key, value)
+    )
+    const mayBeRenamed = start.length < encoded.length / 2 && hasAllValues(output, data, keys)
+    const result = mayBeRenamed ? yield JSON.parse(start) : undefined
     if (result && !result.issues && (yield* removeDroppedKeys(start, result.value)) === start) {
       return encoded
     }
@@ -72,11 +87,11 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
     fields.forEach((field) => (field.owner[field.key] = toValue(field)))
     const copy: unknown = JSON.parse(JSON.stringify(data, replacer))
     fields.forEach(({ owner, key }, index) => (owner[key] = values[index]))
-    left--
     return yield copy
   }
 
   function* keepsOutput(fields: readonly Field[], toValue: typeof toOddValue): Trials<boolean> {
+    left--
     const before = listLeaves(output)
     const leaves = toLeaves(yield* tryWith(fields, toValue))
     if (leaves?.length !== before.length) {
@@ -88,16 +103,38 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
     return changed.every((index) => after !== undefined && after[index] !== before[index])
   }
 
+  /**
+   * Returns the groups that it can't show to be needed, in two runs for each bit of their index. An effect belongs to one group if
+   * it shows when all groups change, and for each bit only in the half that has this group.
+   */
+  function* findDoubtful(groups: Field[][], toValue: typeof toOddValue): Trials<Field[][]> {
+    const before = listLeaves(output)
+    function* tryHalf(bit: number, side: number): Trials<Set<unknown>> {
+      const half = groups.filter((_, index) => (index & bit) === side)
+      return listEffects(before, yield* tryWith(half.flat(), toValue))
+    }
+    let causes = Array.from(yield* tryHalf(0, 0), (effect) => ({ effect, index: 0 }))
+    for (let bit = 1; bit < groups.length && causes.length > 0; bit *= 2) {
+      const [low, high] = [yield* tryHalf(bit, 0), yield* tryHalf(bit, bit)]
+      causes = causes.filter(({ effect }) => low.has(effect) !== high.has(effect))
+      causes.forEach((cause) => (cause.index += high.has(cause.effect) ? bit : 0))
+    }
+    const needed = new Set(causes.map(({ index }) => index))
+    return groups.filter((_, index) => !needed.has(index))
+  }
+
   /** Removes the groups that are not needed, and returns the others. */
   function* removeAmong(groups: readonly Field[][]): Trials<Field[]> {
     const fields = groups.flat()
+    if (fields.length === 0) {
+      return []
+    }
+    if (left <= 0) {
+      const problem = `has too many keys to tell whether the schema drops some, such as "${fields[0]?.key}"; send it with a schema that doesn't transform it, and keep this one for reading`
+      throw new InvalidArgumentError('data', problem)
+    }
     // Removal alone proves nothing, since the value may equal the key's default.
-    const mayTry = left > 0 && fields.length > 0
-    if (
-      mayTry &&
-      (yield* keepsOutput(fields, toOddValue)) &&
-      (yield* keepsOutput(fields, () => undefined))
-    ) {
+    if ((yield* keepsOutput(fields, toOddValue)) && (yield* keepsOutput(fields, () => undefined))) {
       if (listLeaves(output).includes(OPAQUE)) {
         // A method may use these keys. That is likely if the schema names them, or takes any object.
         const unnamed = fields.filter(({ owner }) => !watched.readsByName(owner))
@@ -113,7 +150,7 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
       return []
     }
     const half = groups.length >> 1
-    return mayTry && half > 0
+    return half > 0
       ? [
           ...(yield* removeAmong(groups.slice(0, half))),
           ...(yield* removeAmong(groups.slice(half)))
@@ -129,13 +166,18 @@ function* removeDroppedKeys(encoded: string, output: unknown): Trials<string> {
   // In a list of a union, one item may drop a key that the next one keeps.
   const rounds = [...groupBy(missing.filter(isLeft), ({ isInOutput }) => isInOutput).values()]
   for (const fields of rounds) {
-    const samples = group(fields, 'path').map(([first]) => first as Field)
+    const paths = group(fields, 'path')
+    const samples = paths.map(([first]) => first as Field)
     // A renamed key is either refused or passed on, so one short run finds most of them.
     const result = yield* tryWith(samples, toOddValue, shortenList)
     const used = new Set(result?.issues?.map(({ path = [] }) => toPath(path)) ?? toLeaves(result))
-    let doubtful = fields.filter(({ path }) => !used.has(path))
+    let groups = paths.filter(([first]) => !used.has(first?.path))
+    for (const toValue of [toOddValue, toNearValue, () => undefined]) {
+      groups = groups.length > FEW_KEYS ? yield* findDoubtful(groups, toValue) : groups
+    }
+    let doubtful = groups.flat()
     // The entries of a dictionary have different paths, but the same keys.
-    if (group(doubtful, 'key').length < group(doubtful, 'path').length) {
+    if (group(doubtful, 'key').length < groups.length) {
       doubtful = yield* removeAmong(group(doubtful, 'key'))
     }
     yield* removeAmong(group(doubtful, 'path'))
@@ -200,6 +242,18 @@ function shorten(key: string, value: unknown): unknown {
 
 function toLeaves(result: SchemaResult<unknown> | undefined): unknown[] | undefined {
   return result && !result.issues ? listLeaves(result.value) : undefined
+}
+
+/** Lists the paths of a result's issues, or the indexes of the leaves that it has changed or lost. */
+function listEffects(before: readonly unknown[], result?: SchemaResult<unknown>): Set<unknown> {
+  const leaves = toLeaves(result)
+  if (leaves === undefined) {
+    return new Set(result?.issues?.map(({ path = [] }) => toPath(path)))
+  }
+  const kept = leaves.length === before.length ? undefined : new Set(leaves)
+  const isKept = (index: number): boolean =>
+    kept?.has(before[index]) ?? Object.is(leaves[index], before[index])
+  return new Set([...before.keys()].filter((index) => !isKept(index)))
 }
 
 function toPath(steps: NonNullable<SchemaIssue['path']>): string {

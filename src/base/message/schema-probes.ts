@@ -58,10 +58,14 @@ export function watchReads(data: unknown): Watched {
 /** Stands for a part of an output whose content can't be seen: a function, or a method, which may use a private field. */
 export const OPAQUE = /* @__PURE__ */ Symbol()
 
+/** Stands for an empty list or object. */
+const EMPTY = /* @__PURE__ */ Symbol()
+
 /** Lists the keys and values of an output. */
 export function listLeaves(output: unknown): unknown[] {
   const leaves: unknown[] = []
   const add = (value: unknown): void => {
+    const { length } = leaves
     if (typeof value !== 'object' || value === null) {
       leaves.push(typeof value === 'function' ? OPAQUE : value)
     } else if (Symbol.iterator in value) {
@@ -78,6 +82,9 @@ export function listLeaves(output: unknown): unknown[] {
     } else {
       add(listMembers(value).map((name): unknown => Reflect.get(value, name)))
     }
+    if (leaves.length === length) {
+      leaves.push(EMPTY)
+    }
   }
   try {
     add(output)
@@ -87,14 +94,25 @@ export function listLeaves(output: unknown): unknown[] {
   return leaves
 }
 
-/** True if each value of the data occurs at least as often in the output. */
-export function hasAllValues(output: unknown, data: unknown): boolean {
+/**
+ * True if each value of the data occurs at least as often in the output. If the output has more of a value, a default may stand in
+ * for it, so its key has to be in the output too, or among the `tested` ones.
+ */
+export function hasAllValues(output: unknown, data: unknown, tested: ReadonlySet<string>): boolean {
   const leaves = groupBy(listLeaves(output), (leaf) => leaf)
-  const has = (value: unknown): boolean =>
-    typeof value === 'object' && value !== null
-      ? Object.values(value).every(has)
-      : leaves.get(value)?.pop() !== undefined
-  return has(data)
+  const untested = new Set<unknown>()
+  const has = (value: unknown, isKnown = true): boolean => {
+    const isObject = typeof value === 'object' && value !== null
+    const keys = isObject ? Object.keys(value) : []
+    if (keys.length === 0) {
+      const leaf = isObject ? EMPTY : value
+      return (isKnown || untested.add(leaf)) && leaves.get(leaf)?.pop() !== undefined
+    }
+    const knows = (key: string): boolean =>
+      Array.isArray(value) ? isKnown : tested.has(key) || leaves.has(key)
+    return keys.every((key) => has(Reflect.get(value as object, key), knows(key)))
+  }
+  return has(data) && [...untested].every((value) => leaves.get(value)?.length === 0)
 }
 
 /** Lists the fields, getters and methods of an instance, including inherited ones. */

@@ -258,7 +258,8 @@ describe('json with a schema that drops keys', () => {
     const post = user.extend({ at: z.coerce.date() }).transform(({ nick, at }) => [at, nick])
     for (const [schema, data] of [
       [z.array(post), posts],
-      [z.record(z.string(), z.unknown()).transform(Object.entries), { ...posts }]
+      [z.record(z.string(), z.unknown()).transform(Object.entries), { ...posts }],
+      [z.record(z.string(), z.unknown()).transform(Object.values), { ...posts.map(() => []) }]
     ] as const) {
       const sizes: number[] = []
       const measure = (value: object) => (sizes.push(Object.keys(value).length), value)
@@ -273,6 +274,8 @@ describe('json with a schema that drops keys', () => {
     for (const [schema, data] of [
       [z.array(pinned), posts.map(() => ({ ...ada, isAdmin: false }))],
       [z.array(renamed), posts.with(999, { ...ada, login: 'Ada' } as never)],
+      [z.array(pinned), posts.with(999, { ...ada, isAdmin: false } as never)],
+      [z.array(renamed), posts.with(999, { ...ada, [token]: {} } as never)],
       [z.array(pinned).min(1_000), posts.map(() => ({ ...ada, isAdmin: false }))]
     ] as const) {
       expect(await send(schema, data)).to.equal(JSON.stringify(posts))
@@ -284,6 +287,50 @@ describe('json with a schema that drops keys', () => {
     const schema = z.record(z.string(), z.union([z.strictObject({}), entry]))
     const each = (value: object) => ({ ...Array.from({ length: 150 }, () => value) })
     expect(await send(schema, each(spread))).to.equal(JSON.stringify(each(ada)))
+  })
+
+  const fill = <T>(prefix: string, value: (index: number) => T): Record<string, T> =>
+    Object.fromEntries(Array.from({ length: 150 }, (_, index) => [prefix + index, value(index)]))
+  const upperKeys = (value: object) =>
+    Object.fromEntries(Object.entries(value).map(([key, one]) => [key.toUpperCase(), one]))
+
+  it('finds a dropped key among many renamed ones', async () => {
+    const data = fill('a', (index) => `v${index}`)
+    const fields = [z.string(), z.string().catch(''), z.string().toUpperCase().optional()]
+    for (const shape of [
+      ...fields.map((field) => fill('A', () => field)),
+      { ...fill('A', (index) => fields[index % 3]), id: z.number().default(Math.random) }
+    ]) {
+      const schema = z.preprocess(upperKeys, z.object(shape))
+      expect(await send(schema, { ...data, token })).to.equal(JSON.stringify(data))
+      expect(await send(schema, { token, ...data })).to.equal(JSON.stringify(data))
+    }
+  })
+
+  it('sends a large dictionary whose values are all transformed', async () => {
+    const upper = z.string().toUpperCase()
+    const orEmpty = (schema: z.ZodType) => z.union([z.strictObject({}), schema, z.null()])
+    const words = fill('id', () => 'ada')
+    for (const [schema, data] of [
+      [z.record(z.string(), upper.catch('')), words],
+      [orEmpty(z.record(z.string(), z.enum(['ada']).transform(Boolean))), words],
+      [z.array(z.record(z.string(), upper)), Object.keys(words).map((id) => ({ [id]: 'ada' }))],
+      [
+        z.record(z.string(), orEmpty(z.object({ a: upper, b: upper }))),
+        fill('id', () => ({ a: 'a', b: 'b' }))
+      ]
+    ] as const) {
+      expect(await send(schema, data)).to.equal(JSON.stringify(data))
+    }
+  })
+
+  it("throws if it can't tell which of many keys are dropped", async () => {
+    const sum = z
+      .record(z.string(), z.unknown())
+      .transform(({ token: _, ...votes }) => Object.values(votes).join())
+    const data = { ...fill('id', (index) => index), token }
+    const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(sum, data))
+    expect(error.message).to.contain("a schema that doesn't transform it").and.not.contain(token)
   })
 
   it('runs the schema once if it only converts values', async () => {
