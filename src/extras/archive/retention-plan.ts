@@ -41,6 +41,8 @@ export interface Need {
   readonly handled?: readonly TimeRange[] | undefined
   /** Messages from this time on are still compared with store nodes, even if they are removed. */
   readonly unsettledSince?: bigint | undefined
+  /** So are the messages in these ranges, but only while their receipts last, because a node may never return. */
+  readonly unverified?: readonly TimeRange[] | undefined
   /** The reader has stayed away for too long, so no message stays for it. */
   readonly isExpired?: boolean | undefined
 }
@@ -56,7 +58,14 @@ export function isAwaited({ afterArrival = Infinity, handled = [] }: Need, seq: 
 }
 
 /** Whether a message would be fetched again if the archive forgot it. */
-export function isUnsettled(needs: readonly Need[], receipt: Receipt): boolean {
+export function isCompared(needs: readonly Need[], receipt: Receipt): boolean {
+  const isUnverified = ({ contentTopic, unverified = [] }: Need): boolean =>
+    contentTopic === receipt.contentTopic &&
+    unverified.some((range) => isWithin(range, receipt.timestamp))
+  return isUnsettled(needs, receipt) || needs.some(isUnverified)
+}
+
+function isUnsettled(needs: readonly Need[], receipt: Receipt): boolean {
   return needs.some(
     ({ contentTopic, unsettledSince = Infinity }) =>
       contentTopic === receipt.contentTopic && receipt.timestamp >= unsettledSince

@@ -1,14 +1,14 @@
 import { wallNow } from '../../base/lib/async/clock.ts'
 import { delay } from '../../base/lib/async/deadline.ts'
 import { isSame, toHex } from '../../base/lib/bytes.ts'
-import { subtractRanges } from '../../base/lib/ranges.ts'
+import { cutRanges, later, subtractRanges, type TimeRange } from '../../base/lib/ranges.ts'
 import { replayId } from '../../base/message/identity.ts'
 import { compareMessages } from '../../base/message/order.ts'
 import type { ArchivedMessage, Coverage } from './archive.ts'
 import type { ChannelArchive, Receipt } from './channel-archive.ts'
 import { cutCoverage, mapRanges } from './input.ts'
 import { byTopic, isKept } from './receipts.ts'
-import { isUnsettled, type Need, planRetention, type RetentionLimits } from './retention-plan.ts'
+import { isCompared, type Need, planRetention, type RetentionLimits } from './retention-plan.ts'
 
 export { isAwaited, MAX_NEEDED_MESSAGES, type Need, toSparedBytes } from './retention-plan.ts'
 
@@ -108,15 +108,22 @@ export async function applyRetention(
         (receipt) => ({
           ...receipt,
           prunedAtMs: wallNow(), // A consumer may have started since the plan was made.
-          ...(receipt.isDecoded !== false && isUnsettled(needs, receipt) && { isDropped: true })
+          ...(receipt.isDecoded !== false && isCompared(needs, receipt) && { isDropped: true })
         }),
         (coverage, name) => (isCoverageOf(topic, name) ? cutCoverage(coverage, start) : coverage)
       )
     }
     options.onPruned?.(topic)
   }
-  for (const step of inSteps(plan.forgotten, signal)) {
-    await archive.updateReceipts(step, () => undefined)
+  for (const [topic, forgotten] of byTopic(plan.forgotten)) {
+    for (const step of inSteps(forgotten, signal)) {
+      const start = step.map(({ timestamp }) => timestamp + 1n).reduce(later)
+      await archive.updateReceipts(
+        step,
+        () => undefined,
+        (coverage, name) => (isCoverageOf(topic, name) ? cutUnverified(coverage, start) : coverage)
+      )
+    }
   }
   await archive.scrub?.() // Also if nothing has gone now: an earlier run may have ended before this.
   const removed = new Set([...plan.dropped, ...plan.pruned])
@@ -194,6 +201,17 @@ async function undoDrops(archive: ChannelArchive, misjudged: Receipt): Promise<v
       (coverage, name) => (isCoverageOf(contentTopic, name) ? reopen(coverage) : coverage)
     )
   }
+}
+
+/** Stops comparing the removed messages before a time. Without their receipts, consumers would get them twice. */
+function cutUnverified(
+  coverage: Coverage & { readonly seen?: { readonly unverified?: readonly TimeRange[] } },
+  start: bigint
+): typeof coverage {
+  const { seen } = coverage
+  return seen?.unverified
+    ? { ...coverage, seen: { ...seen, unverified: cutRanges(seen.unverified, start) } }
+    : coverage
 }
 
 /** Resume names a coverage `[pubsubTopic, ...contentTopics]`, in JSON. Any other may include every topic. */

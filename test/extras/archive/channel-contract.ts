@@ -6,6 +6,7 @@ import type { ChannelArchive } from '../../../src/extras/archive/channel-archive
 import { readRemovals, removeForGood } from '../../../src/extras/archive/removals.ts'
 import {
   applyRetention,
+  type Need,
   reportDecoding,
   type TriedMessage
 } from '../../../src/extras/archive/retention.ts'
@@ -53,8 +54,13 @@ export function channelArchiveContract(name: string, create: () => Promise<Chann
       return last === undefined ? [] : [...batch, ...(await arrivalsOf(topic, last.arrival))]
     }
 
-    async function keep(maxMessages: number): Promise<void> {
-      const options = { maxAgeMs: Infinity, now: Date.now, needs: async () => [], onOverflow() {} }
+    async function keep(maxMessages: number, needs: readonly Need[] = []): Promise<void> {
+      const options = {
+        maxAgeMs: Infinity,
+        now: Date.now,
+        needs: async () => needs,
+        onOverflow() {}
+      }
       await applyRetention(archive, { ...options, maxMessages })
     }
 
@@ -220,6 +226,23 @@ export function channelArchiveContract(name: string, create: () => Promise<Chann
         COMPLETE,
         COMPLETE
       ])
+    })
+
+    it('knows removed messages that a node has yet to confirm, and gives up on that node when it forgets them', async () => {
+      const all = history(30)
+      const unverified = [ALWAYS]
+      const saved = { ...COMPLETE, unverified, seen: { ...COMPLETE, unverified } }
+      await archive.putMany(all, { coverage: { [nameOf(A)]: () => saved } })
+      await keep(10, [{ contentTopic: A, unverified }])
+      expect(await archive.count()).to.equal(10)
+      expect(await archive.has(all.map(({ messageHash }) => messageHash))).not.to.include(false)
+      expect(await archive.getCoverage(nameOf(A))).to.deep.include({ seen: saved.seen })
+      const oldest = (await archive.receipts()).filter(({ seq }) => seq <= 6)
+      await archive.updateReceipts(oldest, (receipt) => ({ ...receipt, prunedAtMs: 1 }))
+      await keep(10, [{ contentTopic: A, unverified }])
+      const from = (all[5]?.timestamp as bigint) + 1n
+      const seen = { ...COMPLETE, unverified: [{ ...ALWAYS, from }] }
+      expect(await archive.getCoverage(nameOf(A))).to.deep.include({ seen })
     })
 
     it('drops what was never decoded, and fetches it again only if the key turns out to have been wrong', async () => {

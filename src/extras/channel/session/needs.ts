@@ -62,10 +62,11 @@ export class Needs {
       .map((need) => toNeedKey(need, need.consumer))
     const lasting = [...(await this.#archive.getMarks(NEEDS))].map(async ([key, mark]) => {
       const need = mark as Position
-      const { unsettledSince } = await loadScope(this.#archive, need)
+      const { unsettledSince, unverified } = await loadScope(this.#archive, need)
       return {
         ...need,
         unsettledSince,
+        unverified,
         isExpired: await this.#isExpired(key, need, inUse.includes(key))
       }
     })
