@@ -8,7 +8,6 @@ import {
   type TimeRange
 } from '../../base/lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../base/lib/time.ts'
-import { MERGED_NODES } from '../../base/peers/listed.ts'
 import { compare, toBatches } from './comparing.ts'
 import type { StoreContext } from './context.ts'
 import { needsFilling } from './reading.ts'
@@ -19,7 +18,7 @@ const DAY = 86_400_000_000_000n
 /** More outages than this share a request, which lists the time between them too. */
 const MAX_OUTAGES = 5
 
-/** `first` does not wait long for a silent node. `last` records the result although a node has failed. */
+/** `first` does not wait long for a silent node. `last` settles although a node has failed, but a listed one is still asked later. */
 export type Attempt = 'first' | 'again' | 'last'
 
 /** Compares what was read from one node with the other nodes, because that one may have had an outage. */
@@ -167,23 +166,30 @@ async function crossCheck(
       attempt === 'first' || (attempt === 'again' && batch.some(({ scope }) => needsFilling(scope)))
     const needsFirst = (): boolean =>
       attempt === 'first' && batch.some(({ scope }) => scope.isWhole)
-    const { isComplete, firstMissing } = await nodes.askAll(ask, { isUrgent, needsFirst }, signal)
+    const { isComplete, missing } = await nodes.askAll(ask, { isUrgent, needsFirst }, signal)
     const isDone = isComplete || attempt === 'last'
     const recent = toRecent(context)
-    // One node's word is not enough while it can still get messages from others. And however long we wait, we need the first listed
-    // node. A whole history needs the second too, and so does a single run, which asks it only once.
+    // One node's word is not enough while it can still get messages from others. And however long we wait, we need the listed nodes.
     const verified = (part: Part): readonly TimeRange[] =>
-      firstMissing >= (part.scope.isWhole || nodes.lastChance ? MERGED_NODES : 1)
+      missing.length === 0
         ? subtractRanges(valid(part), answers > 1 || goal === 'settled' ? [] : [recent])
         : []
-    if (isDone) {
+    // Even while we were listening, a missing node may have received messages that the others have not.
+    const isOwed = goal === 'settled' && missing.length > 0
+    for (const part of isOwed ? batch : []) {
+      part.scope.note('tried', valid(part))
+      missing.forEach(({ peerId }) => part.scope.forget(valid(part), [`verified ${peerId}`]))
+    }
+    if (isDone || isOwed) {
       await updater.put(batch, [], signal, (coverage, part) => {
-        const settled = goal === 'settled' ? valid(part) : []
+        const settled = isDone && goal === 'settled' ? valid(part) : []
+        const owed = isOwed ? intersectRanges(valid(part), coverage?.compared ?? []) : []
+        const unverified = owed.reduce(addRange, coverage?.unverified ?? [])
         return (
           coverage && {
             ...coverage,
             settled: intersectRanges(settled.reduce(addRange, coverage.settled), coverage.compared),
-            unverified: subtractRanges(coverage.unverified ?? [], verified(part))
+            unverified: subtractRanges(unverified, verified(part))
           }
         )
       })

@@ -11,8 +11,8 @@ export type Target = ServicePeer | undefined
 export interface Answers {
   /** False if a node has failed that may answer later. */
   readonly isComplete: boolean
-  /** The place of the first such node among the listed ones of the shard, from 0. Infinity if it is not listed. */
-  readonly firstMissing: number
+  /** Those of them that the app has listed. */
+  readonly missing: readonly ServicePeer[]
 }
 
 /** Keeps track of one question to several nodes: who is due, and who has answered. */
@@ -48,9 +48,8 @@ export class Round {
       throw toRefusalOrOutage(failed.flatMap((peer) => this.#failuresOf(peer)))
     }
     // A node may have turned out to be of another cluster.
-    const index = inListedOrder(this.#fit).findIndex((peer) => failed.includes(peer))
-    const isComplete = failed.every((peer) => this.#isUnfit(peer))
-    return { isComplete, firstMissing: index < 0 ? Infinity : index }
+    const missing = inListedOrder(this.#fit).filter((peer) => failed.includes(peer))
+    return { isComplete: failed.every((peer) => this.#isUnfit(peer)), missing }
   }
 
   get #fit(): ServicePeer[] {

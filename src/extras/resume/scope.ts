@@ -18,7 +18,10 @@ export const NO_END = 0x8000_0000_0000_0000n
 
 /** The coverage as resume saves it. */
 export interface SavedCoverage extends Coverage {
-  /** Ranges in which we were not listening, until all store nodes have been asked. If there is only one, until they are settled. */
+  /**
+   * Ranges in which we were not listening, until all store nodes have been asked. If there is only one, until they are settled. Any
+   * range that a listed node has failed to settle is unverified until that node answers.
+   */
   readonly unverified?: readonly TimeRange[] | undefined
   /**
    * For a topic with a {@link Backlog}: what has ever passed through the archive. Pruning does not cut it, so its gaps are filled

@@ -169,7 +169,7 @@ export class StoreNodes {
   async askAll(ask: Ask<unknown>, waiting: Waiting, signal: AbortSignal): Promise<Answers> {
     if (this.#node?.servicePeers.sameHistory) {
       await this.askAny(0, ask, signal)
-      return { isComplete: true, firstMissing: Infinity }
+      return { isComplete: true, missing: [] }
     }
     const { maxNodes } = this.#settings
     const { ranked = [undefined], listed = [] } = (await this.#findCandidates(signal)) ?? {}

@@ -93,6 +93,88 @@ describe('the follower', () => {
     })
   }
 
+  describe('with a listed node that is away', () => {
+    /** Returns the delays of a message that only this node has. */
+    function takeAway(away: number): number[] {
+      world.onRequest = (peerId) => {
+        if (peerId === `peer-${away}`) {
+          throw new ConnectionError('gone')
+        }
+      }
+      return world.nodes.map((_, index) => (index === away ? 0 : Infinity))
+    }
+
+    async function expectAllOnReturn(reload: (() => void) | undefined): Promise<void> {
+      world.onRequest = () => {}
+      reload?.()
+      await pass(2 * MINUTE_MS)
+      expect(await world.hashes()).to.deep.equal(world.sent().map(({ hash }) => hash))
+    }
+
+    for (const isReloaded of [false, true]) {
+      const after = isReloaded ? ', after a reload' : ''
+      for (const away of [1, 2]) {
+        it(`fetches the old messages that only node ${away + 1} has${after}`, async () => {
+          world = new World(away + 1, 100, true)
+          const delaysMs = takeAway(away)
+          const rooms = [ROOM, room(1)]
+          for (const { contentTopic } of rooms) {
+            world.send(-49 * HOUR_MS, 'older', contentTopic, delaysMs)
+            world.send(-48 * HOUR_MS, 'old', contentTopic)
+            world.send(-2 * HOUR_MS, 'missed', contentTopic, delaysMs)
+            world.send(-MINUTE_MS, 'new', contentTopic)
+          }
+          const follower = start(rooms)
+          await pass(1_000)
+          const older = rooms.map((one) => follower.loadOlder(one, 100, stop.signal))
+          await Promise.all([...older, pass(15 * MINUTE_MS)])
+          await expectAllOnReturn(isReloaded ? () => start(rooms) : undefined)
+        })
+      }
+
+      for (const away of [0, 1]) {
+        it(`fetches what only node ${away + 1} got while we were listening${after} [slow]`, async () => {
+          world = new World(2, 100, true)
+          world.send(-MINUTE_MS, 'before', ROOM.contentTopic)
+          start()
+          await pass(5 * MINUTE_MS)
+          world.send(0, 'meanwhile', ROOM.contentTopic, takeAway(away))
+          await pass(70 * MINUTE_MS)
+          world.send(0, 'later', ROOM.contentTopic)
+          await pass(45 * MINUTE_MS)
+          await expectAllOnReturn(isReloaded ? start : undefined)
+        })
+      }
+    }
+
+    it('keeps the cost of a visit level, and stops listing the history once the node has answered [slow]', async () => {
+      world = new World(2, 100, true)
+      takeAway(1)
+      sendMany(0, 5, HOUR_MS)
+      const visit = async (): Promise<ReturnType<World['queries']>> => {
+        takeRequests()
+        start()
+        await pass(2 * MINUTE_MS)
+        sendMany(0, 1, 1)
+        await pass(3 * MINUTE_MS)
+        stop.abort()
+        await pass(2 * HOUR_MS)
+        sendMany(0, 1, 5 * MINUTE_MS)
+        return world.queries()
+      }
+      const counts: number[] = []
+      while (counts.length < 8) {
+        counts.push((await visit()).length)
+      }
+      expect(counts.at(-1)).to.be.at.most(counts[2]!)
+      world.onRequest = () => {}
+      await visit()
+      const listings = (await visit()).filter(({ contentTopics }) => contentTopics?.length)
+      const starts = listings.map(({ timeStart = 0n }) => Number(timeStart) / 1e6)
+      expect(Math.min(...starts)).to.be.above(world.time.nowMs - 8 * HOUR_MS)
+    })
+  })
+
   for (const agoMs of [0, 30 * HOUR_MS]) {
     it(`shares the requests of 40 topics that open one by one, with messages from ${agoMs / HOUR_MS} hours ago [slow]`, async () => {
       world = new World(1, 100)

@@ -348,12 +348,13 @@ describe('Resume.run after an outage of one node', () => {
     silent: () => new Promise<void>(() => {}),
     unreachable: () => Promise.reject(new ConnectionError('the connection was reset'))
   }
-  for (const away of [0, 1]) {
+  for (const away of [0, 1, 2]) {
     for (const [name, fault] of Object.entries(FAULTS)) {
       it(`fetches the old messages that only peer-${away} has, if it was ${name}`, async () => {
-        const world = new World(2, 100, true)
+        const world = new World(Math.max(2, away + 1), 100, true)
+        const delaysMs = world.nodes.map((_, index) => (index === away ? 0 : Infinity))
         world.send(-4 * HOUR_MS, 'on both')
-        world.send(-3 * HOUR_MS, 'on one', TOPIC, away === 0 ? [0, Infinity] : [Infinity, 0])
+        world.send(-3 * HOUR_MS, 'on one', TOPIC, delaysMs)
         world.send(-2 * MINUTE_MS, 'new')
         world.onRequest = (peerId) => (peerId === `peer-${away}` ? fault() : undefined)
         world.time.install()
