@@ -91,6 +91,7 @@ describe('an empty or undefined list of content topics', () => {
       () => follow(store, loading),
       () => createFeed(store, loading, { codec: text() }),
       () => createResume({ archive, store, node }, loading),
+      () => createResume({ archive, store, node }, Object.create(loading)),
       () => collect(archive.walk(loading)),
       () => collect(archive.walkKeys(loading))
     ] as (() => unknown)[]) {

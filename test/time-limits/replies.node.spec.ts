@@ -39,7 +39,8 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
       async ask(leadMs: number, isStored = true) {
         const writtenAt = BigInt(Date.now() - (init.skewMs ?? 0) + leadMs) * MS
         const context = { contentTopic: ROOM, writtenAt, ephemeral: false }
-        const content = await codec.encode('question', context)
+        const { payload, version } = await codec.encode('question', context)
+        const content = { payload: new Uint8Array(payload), version }
         return network.publishAhead({ ...content, contentTopic: ROOM }, leadMs, isStored)
       },
       read: () => wait(store.page(CRITERIA, { codec })),
@@ -134,7 +135,7 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
   it('follows a live message once resume has found it in a store', async () => {
     const { world, node, ask, push } = await start()
     const clients = { node, store: new StoreClient(node), filter: new FilterClient(node) }
-    const components = { ...clients, archive: await createMemoryArchive() }
+    const components = { ...clients, archive: createMemoryArchive() }
     const resume = createResume(components, { ...CRITERIA, name: 'room', intervalMs: 5_000 })
     const following = new AbortController()
     setting.keep({ close: async () => following.abort() })

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 import { every, wallNow } from '../../base/lib/async/clock.ts'
-import { hasUndefinedTopics } from '../../base/lib/checks.ts'
+import { definedOnly, hasUndefinedTopics } from '../../base/lib/checks.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
@@ -34,7 +34,7 @@ const LOOP = 'or options change on every render; store values such as `new Date(
  * @param node - a light node, or a promise that resolves to one. Without a light node, for example
  * on a server, the hook returns the messages from `initialPage`.
  * @param criteria - the messages to list. While `contentTopics` is `undefined`, the hook reads
- * nothing and its status is `loading`. Omit the key to match all topics.
+ * nothing, and shows only its `initialPage`. Omit the key to match all topics.
  *
  * @example
  * ```ts
@@ -54,7 +54,7 @@ export function useFeed<T, Input = T>(
 ): UseFeedResult<T, Input> {
   const [component, setComponent] = useState({})
   const isWaiting = hasUndefinedTopics(criteria)
-  const known = isWaiting ? { ...criteria, contentTopics: [] } : criteria
+  const known = isWaiting ? definedOnly(criteria) : criteria
   const key = `${isWaiting} ${describe(known, options)}`
   const given = useNode(node)
   const outcome = useLoopCheck(key) ?? given
@@ -64,7 +64,7 @@ export function useFeed<T, Input = T>(
   const first = useMemo(() => latest, [key])
   useEffect(() => void (first.node ??= given.node))
   const isOwn = first.key === key && (first.node ?? given.node) === given.node
-  const settings = { ...options, initialPage: isOwn && !isWaiting ? first.page : undefined }
+  const settings = { ...options, initialPage: isOwn ? first.page : undefined }
   const source = useMemo(
     () =>
       createFeedSource(outcome, { key, component, criteria: known, options: settings, isWaiting }),

@@ -190,16 +190,16 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     lockName: 'waku-light:sync'
   }
   assertKnownKeys(given, ['contentTopics', 'pubsubTopics', ...Object.keys(defaults)])
-  if (given.contentTopics === undefined && given.pubsubTopics === undefined) {
+  if (options.contentTopics === undefined && options.pubsubTopics === undefined) {
     const problem = "is required; list your app's topics, or pass 'all' to sync other apps' too"
     throw new InvalidArgumentError('contentTopics', problem)
   }
-  assertTopicsDefined(given)
+  assertTopicsDefined(options)
   const settings = {
     ...defaults,
     ...definedOnly(given),
-    pubsubTopics: toTopics('pubsubTopics', given.pubsubTopics),
-    contentTopics: toTopics('contentTopics', given.contentTopics),
+    pubsubTopics: toTopics('pubsubTopics', options.pubsubTopics),
+    contentTopics: toTopics('contentTopics', options.contentTopics),
     now: wallNow,
     locks: globalThis.navigator?.locks,
     ...platform

@@ -84,4 +84,10 @@ describe('the feeds of useFeed', () => {
     await setImmediate()
     expect(node.queues).to.deep.equal([])
   })
+
+  it('show their initial page while the topics are undefined', () => {
+    const options = { codec, initialPage: pageOf('first') }
+    const Room = () => useFeed(node, { contentTopics: undefined }, options).messages[0]?.data
+    expect(renderToString(createElement(Room))).to.equal('first')
+  })
 })

@@ -451,6 +451,7 @@ describe('createSync', () => {
       [{ contentTopics: undefined, pubsubTopics: [PUBSUB_TOPIC] }, 'contentTopics is undefined'],
       [{ contentTopics: [] }, 'contentTopics must be a non-empty array'],
       [{ contentTopics: '/app/1/chat/proto' }, 'contentTopics must be a non-empty array'],
+      [Object.create({ contentTopics: [] }), 'contentTopics must be a non-empty array'],
       [{ pubsubTopics: [] }, 'pubsubTopics must be a non-empty array']
     ] as const) {
       const refusal = await createSync(components, options as never).then(
