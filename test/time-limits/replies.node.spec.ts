@@ -46,7 +46,7 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
       read: () => wait(store.page(CRITERIA, { codec })),
       push: (fields: object = {}) =>
         wait(lightPush.push({ contentTopic: ROOM, payload: setting.payload(), ...fields })),
-      countReads: () => network.exchanges.filter(({ service }) => service === 'store').length
+      listReads: () => network.exchanges.filter(({ service }) => service === 'store')
     }
   }
 
@@ -169,13 +169,59 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
     }
   })
 
-  it("is stored with the device's time if a node refuses the later one", async () => {
+  it('stays after its own last message if a node refuses a later timestamp', async () => {
     const { ask, read, push } = await start({ skewMs: 2_000 })
-    await ask(21_500)
+    const results = []
+    for (const leadMs of [15_000, 21_500, 21_600]) {
+      await ask(leadMs)
+      await read()
+      results.push(await push())
+    }
+    expect(results.map(({ status, attempts }) => `${status} ${attempts.length}`)).to.deep.equal([
+      'published 1',
+      'published 2',
+      'published 1'
+    ])
+    const times = results.map(({ timestamp }) => timestamp!)
+    expect(times).to.deep.equal([0n, 1n, 2n].map((step) => times[0]! + step))
+  })
+
+  it('differs between programs that answer at once, but read at different speeds', async () => {
+    const { world, wait, ask } = await start()
+    await ask(5_000)
+    const times = []
+    for (const delayMs of [0, 40]) {
+      const node = setting.keep(await world.createNode())
+      const answer = async () => {
+        await new StoreClient(node).page(CRITERIA)
+        return await new LightPushClient(node).push({
+          contentTopic: ROOM,
+          payload: new Uint8Array(1)
+        })
+      }
+      world.network.delaysMs.set(0, delayMs)
+      times.push((await wait(answer())).timestamp)
+      world.network.archive.rows.pop()
+    }
+    expect(times[1]! - times[0]!).to.equal(20n * MS)
+  })
+
+  it('stays after the last message of a saved outbox, with a new light node', async () => {
+    const { world, node, wait, ask, read } = await start()
+    await ask(15_000)
     await read()
-    const { status, timestamp, attempts } = await push()
-    expect([status, attempts.length]).to.deep.equal(['published', 2])
-    expect(Number(timestamp! / MS)).to.be.closeTo(Date.now(), 1_500)
+    const storage = memoryStorage()
+    for (const data of ['first', 'second']) {
+      const lightPush = new LightPushClient(
+        data === 'first' ? node : setting.keep(await world.createNode())
+      )
+      const outbox = await wait(createOutbox({ lightPush, storage }))
+      await wait(outbox.enqueue({ contentTopic: ROOM, data }, { codec }))
+      await world.clock.pass(1_000)
+      await wait(outbox.close())
+    }
+    const { messages } = await read()
+    expect(messages.map(({ data }) => data)).to.deep.equal(['question', 'first', 'second'])
   })
 
   for (const name of ['push', 'channel']) {
@@ -192,18 +238,23 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
     })
   }
 
-  it('costs a channel one more request, and only after a message from the future', async () => {
-    const { world, node, wait, ask, countReads } = await start()
+  it('costs a channel one more look-up, and only after a message from the future', async () => {
+    const { world, node, wait, ask, listReads } = await start()
     const send = await wait(Promise.resolve(WRITERS.channel!(node)))
     await world.clock.pass(5_000)
     const counts = []
     for (const leadMs of [0, 15_000]) {
       await ask(leadMs)
       await world.clock.pass(500)
-      const before = countReads()
+      const before = listReads().length
       await wait(send('reply'))
       await world.clock.pass(1_000)
-      counts.push(countReads() - before)
+      counts.push(listReads().length - before)
+      expect(
+        listReads()
+          .slice(before)
+          .filter(({ isPage }) => isPage)
+      ).to.deep.equal([])
     }
     expect(counts[1]).to.equal(counts[0]! + 1)
   })
@@ -235,6 +286,33 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
 
     it('is written after the newest stored message, if the clock is hours behind', async () => {
       const [question, answer] = await reply(-23 * HOUR_MS)
+      expect(answer!.writtenAt).to.equal(question!.writtenAt! + 1)
+    })
+
+    for (const isStored of [true, false]) {
+      it(`is ${isStored ? '' : 'not '}written after a live message an hour ahead that is ${isStored ? 'stored' : 'only relayed'}`, async () => {
+        const { world, node, wait, ask, read } = await start({ skewMs: -HOUR_MS })
+        const send = await wait(Promise.resolve(WRITERS.channel!(node)))
+        await world.clock.pass(5_000)
+        const question = await ask(0, isStored)
+        await world.clock.pass(2_000)
+        await wait(send('reply'))
+        await world.clock.pass(5_000)
+        const { writtenAt } = (await read()).messages.at(-1)!
+        expect(writtenAt! > Number(question / MS)).to.equal(isStored)
+      })
+    }
+
+    it('is written after a live message that is about another one', async () => {
+      const { world, node, wait, ask, read } = await start()
+      const options = { codec, about: () => 'a'.repeat(32), connect: async () => node }
+      const chat = setting.keep(await wait(openChannel(ROOM, options)))
+      await world.clock.pass(5_000)
+      await ask(15_000)
+      await world.clock.pass(500)
+      await wait(chat.send('reply'))
+      await world.clock.pass(1_000)
+      const [question, answer] = (await read()).messages
       expect(answer!.writtenAt).to.equal(question!.writtenAt! + 1)
     })
 

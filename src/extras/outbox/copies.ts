@@ -37,6 +37,17 @@ export function findAccepted({ sent }: OutboxEntry): SentMessage | undefined {
   return sent.findLast(({ acceptedBy }) => acceptedBy !== undefined)
 }
 
+/** Returns the accepted copies that are still dated ahead of the clock. */
+export function listAhead(
+  entries: readonly OutboxEntry[],
+  settings: OutboxSettings
+): Pick<StoredMessage, 'contentTopic' | 'timestamp'>[] {
+  return entries.flatMap((entry) => {
+    const copy = findAccepted(entry)
+    return copy && ageMs(copy, settings) === 0 ? { ...copy, contentTopic: entry.contentTopic } : []
+  })
+}
+
 /** Returns a message exactly as it was sent. */
 export function toStoredMessage(
   { payload, meta, ...message }: OutboxMessage,

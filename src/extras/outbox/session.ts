@@ -1,6 +1,7 @@
 import { type Pauses, retry } from '../../base/lib/async/backoff.ts'
 import type { Semaphore } from '../../base/lib/async/concurrency.ts'
 import { definedOnly } from '../../base/lib/checks.ts'
+import type { NewestStored } from '../../base/peers/newest-stored.ts'
 import { StorageError } from '../../errors.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
@@ -43,6 +44,8 @@ export interface OutboxSession {
   readonly semaphores: Readonly<Record<'ordered' | 'unordered' | 'large' | 'forgetting', Semaphore>>
   /** Returns a timestamp that no other message has. */
   readonly nextTimestamp: () => bigint
+  /** Has the messages of earlier sessions. They may be dated ahead of the clock, and a new light node doesn't know them. */
+  readonly earlier: NewestStored
   /** Reports changed entries to other tabs. */
   readonly notifyTabs: (ids: readonly string[]) => void
   /** Reports that a store node has answered about a content topic. */

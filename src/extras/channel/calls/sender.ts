@@ -22,6 +22,7 @@ import {
 } from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
 import type { ChannelContext } from '../context.ts'
+import { MAX_LAG } from '../session/clock.ts'
 import { readForgotten, toNotStoredError } from '../session/forgotten.ts'
 import { toKey } from '../topics.ts'
 import type { View } from '../view/view.ts'
@@ -35,8 +36,6 @@ const CLOSE_TIMEOUT_MS = 5_000
 export const FULL_OUTBOX_MS = 500
 /** A full outbox refuses messages if none has left for this long. */
 const STALLED_MS = 5_000
-/** How far the clock may be behind the newest stored message, in nanoseconds: a day covers a wrong time zone. */
-const MAX_LAG = 86_400_000_000_000n
 
 interface Encoded {
   readonly id: string
@@ -226,7 +225,7 @@ export class Sender<T> {
     const nowMs = now()
     const time = fromMilliseconds(nowMs)
     const stored = tabs.state.newestStored?.[topic.contentTopic] ?? 0n
-    const listed = this.#view.list.lastOrderBefore(time + MAX_ARRIVAL) ?? 0n
+    const listed = this.#view.list.lastOrderBefore(time + MAX_ARRIVAL)
     const seenMs = toDate(later(listed, stored - time > MAX_LAG ? 0n : stored)).getTime()
     return seenMs > nowMs ? seenMs + 1 : nowMs
   }

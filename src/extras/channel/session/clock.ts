@@ -5,6 +5,8 @@ import type { LeaderState } from '../tabs/tab-messages.ts'
 const MIN_SKEW_MS = 2_000
 /** A skew that anybody can feign is corrected by at most this, so that messages are stored whether it is real or not. */
 const SAFE_MS = 10_000
+/** How far the clock may be behind the newest stored message, in nanoseconds. A day covers a wrong time zone. */
+export const MAX_LAG = 86_400_000_000_000n
 
 /**
  * Returns the skew that the tabs correct.

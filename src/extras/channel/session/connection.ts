@@ -361,7 +361,7 @@ export class Connection implements LeaderWork {
 
   async #use(node: LightNode, term: AbortSignal): Promise<void> {
     const { nodes, refusals, schedule, notify } = this.connector
-    const clients = followEarlyMessages(createClients(node), this.#components.now)
+    const clients = followEarlyMessages(createClients(node), this.#components.now, notify)
     const filter = watchSubscriptions(clients.filter, refusals)
     const replaced = new AbortController()
     const removers = [

@@ -1,54 +1,95 @@
+import { monotonicNow } from '../../../base/lib/async/clock.ts'
+import { delay } from '../../../base/lib/async/deadline.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../../base/lib/time.ts'
 import type { StoredMessage } from '../../../base/message/message.ts'
 import type { Pusher } from '../../../light-push/pusher.ts'
-import type { StoreCriteria } from '../../../store/model/criteria.ts'
+import type { ArchiveKey } from '../../archive/archive.ts'
 import type { Subscriber } from '../../filter/subscribe.ts'
 import type { Clients } from '../connector/clients.ts'
+import { MAX_LAG } from './clock.ts'
 
-/** A reply waits for the newest message only briefly, because being sent matters more than its place. */
-const NEWEST = { direction: 'backward', pageLimit: 1, timeoutMs: 2_000 } as const
+/** A reply waits only briefly, because being sent matters more than its place. */
+const TIMEOUT_MS = 2_000
+/** Messages that are far ahead share a request if they arrive within this time. */
+const GATHER_MS = 500
+/** One is not enough, since a stranger's message may never be stored. */
+const MAX_KEYS = 20
 
 /**
- * Returns clients whose pushes sort after live messages that are dated ahead of our clock. A channel lists those at once, but a new
- * timestamp follows only what a store node has shown. So the next push of such a topic first reads its newest message.
+ * Returns clients that ask a store node about live messages that are dated ahead of our clock. A channel lists those at once, but a new
+ * message is dated only after stored ones. It asks before the next push, so that readers pay nothing. If our clock may be far behind, it
+ * asks at once, because a time of writing can't wait for the network.
  */
-export function followEarlyMessages(clients: Clients, now: () => number): Clients {
-  const { filter, store, lightPush } = clients
-  /** The newest such timestamp of each topic, until a push has checked it. */
-  const early = new Map<string, bigint>()
-  /** All pushes of a topic wait for its last reading, so that they keep their order. */
-  const readings = new Map<string, Promise<void>>()
+export function followEarlyMessages(
+  clients: Clients,
+  now: () => number,
+  onStored: () => void
+): Clients {
+  const { node, filter, store, lightPush } = clients
+  /** By content topic, until a store node is asked about them. */
+  const early = new Map<string, ArchiveKey[]>()
+  /** All pushes of a topic wait for its last request, so that they keep their order. */
+  const requests = new Map<string, Promise<unknown>>()
+  const toLead = ({ timestamp }: ArchiveKey): bigint => timestamp - fromMilliseconds(now())
+  const isFar = (key: ArchiveKey): boolean => toLead(key) > MAX_ARRIVAL
+
+  async function ask(
+    keys: readonly ArchiveKey[],
+    { contentTopic, pubsubTopic }: ArchiveKey
+  ): Promise<void> {
+    const { peers, newestStored } = node.servicePeers
+    // Far ahead, only listed nodes count. An old store accepts any timestamp, and can't answer without `within`.
+    const needsTrust = keys.some(isFar)
+    const timeStart = fromMilliseconds(now())
+    const nodes = needsTrust
+      ? { exceptPeerIds: peers.flatMap(({ source, peerId }) => (source === 'app' ? [] : peerId)) }
+      : { within: { contentTopics: [contentTopic], pubsubTopic, timeStart } }
+    const askedAtMs = monotonicNow()
+    const hashes = keys.map(({ messageHash }) => messageHash)
+    const found = await store.has(hashes, { ...nodes, pubsubTopic, timeoutMs: TIMEOUT_MS })
+    newestStored.note(
+      keys.filter((_, index) => found[index]),
+      askedAtMs,
+      needsTrust
+    )
+    onStored()
+  }
+
+  function check(topic: string): Promise<unknown> | undefined {
+    const keys = early.get(topic)?.filter((key) => toLead(key) > 0n) ?? []
+    early.delete(topic)
+    if (keys[0] !== undefined) {
+      const asking = Promise.allSettled([requests.get(topic), ask(keys, keys[0])])
+      requests.set(
+        topic,
+        asking.then(() => {})
+      )
+    }
+    return requests.get(topic)
+  }
 
   const subscribe: Subscriber['subscribe'] = (criteria, onMessage, options) => {
     const receive = (message: StoredMessage): void => {
-      const { contentTopic, timestamp = 0n, ephemeral } = message
-      const lead = ephemeral ? 0n : timestamp - fromMilliseconds(now())
-      if (lead > 0n && lead <= MAX_ARRIVAL && timestamp > (early.get(contentTopic) ?? 0n)) {
-        early.set(contentTopic, timestamp)
+      const { contentTopic, pubsubTopic, messageHash, timestamp = 0n, ephemeral } = message
+      const key = { contentTopic, pubsubTopic, messageHash, timestamp }
+      if (!ephemeral && toLead(key) > 0n && toLead(key) <= MAX_LAG) {
+        const others = early.get(contentTopic) ?? []
+        early.set(contentTopic, [...others, key].slice(-MAX_KEYS))
+        if (isFar(key) && !others.some(isFar)) {
+          delay(GATHER_MS, options?.signal).then(
+            () => check(contentTopic),
+            () => {}
+          )
+        }
       }
       onMessage(message)
     }
     return filter.subscribe(criteria, receive, options)
   }
 
-  const read = async (criteria: StoreCriteria, previous?: Promise<void>): Promise<void> => {
-    const pages = store.queryPages(criteria, NEWEST)
-    await Promise.allSettled([previous, pages.next().finally(() => pages.return(undefined))])
-  }
-
-  const push: Pusher['push'] = async (message, options = {}) => {
-    const { contentTopic, ephemeral } = message
-    if (!ephemeral) {
-      const timeStart = fromMilliseconds(now() + 1)
-      const timeEnd = (early.get(contentTopic) ?? 0n) + 1n
-      if (early.delete(contentTopic) && timeStart < timeEnd) {
-        const topics = { contentTopics: [contentTopic], pubsubTopic: options.pubsubTopic }
-        readings.set(
-          contentTopic,
-          read({ ...topics, timeStart, timeEnd }, readings.get(contentTopic))
-        )
-      }
-      await readings.get(contentTopic)
+  const push: Pusher['push'] = async (message, options) => {
+    if (!message.ephemeral) {
+      await check(message.contentTopic)
     }
     return await lightPush.push(message, options)
   }

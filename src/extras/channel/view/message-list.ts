@@ -1,5 +1,5 @@
 import { groupBy } from '../../../base/lib/group-by.ts'
-import type { TimeRange } from '../../../base/lib/ranges.ts'
+import { later, type TimeRange } from '../../../base/lib/ranges.ts'
 import { MAX_ARRIVAL } from '../../../base/lib/time.ts'
 import { MESSAGE_VERSION, toAnchor } from '../../../base/message/anchor.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
@@ -56,6 +56,7 @@ export class MessageList<T> {
   /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
   readonly #shown = new SortedItems<Item<T>>(({ order }) => order)
   readonly #paged = new SortedItems<Item<T>>(toPagedTime)
+  readonly #sortedRelated = new SortedItems<Item<T>>(({ order }) => order)
   /** The user's unsent messages, related ones included. */
   readonly #line = new Set<Item<T>>()
   /** See {@link toDelay}. */
@@ -83,9 +84,10 @@ export class MessageList<T> {
     return copy !== undefined && copy.timestamp - order <= MAX_ARRIVAL ? copy.timestamp : order
   }
 
-  /** Returns the sort key of the last message before a time. */
-  lastOrderBefore(time: bigint): bigint | undefined {
-    return this.#shown.lastBefore(time)?.order
+  /** Returns the sort key of the last message before a time, related ones included. */
+  lastOrderBefore(time: bigint): bigint {
+    const [post, related] = [this.#shown.lastBefore(time), this.#sortedRelated.lastBefore(time)]
+    return later(post?.order ?? 0n, related?.order ?? 0n)
   }
 
   /** Returns the content of a message, by its id or its replay id. */
@@ -273,6 +275,7 @@ export class MessageList<T> {
       this.sizeBytes += sizeBytes
     } else {
       related.add(item)
+      this.#sortedRelated.add(item)
     }
     if (this.#items.has(target) && related.countOf(target) > MAX_RELATED) {
       this.#drop(related.list([target]), () => related.countOf(target) > SHRINK * MAX_RELATED, 0n)
@@ -292,6 +295,7 @@ export class MessageList<T> {
       this.sizeBytes -= content.sizeBytes
     } else {
       this.related.delete(item)
+      this.#sortedRelated.delete(item)
     }
   }
 
