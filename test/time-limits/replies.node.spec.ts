@@ -259,6 +259,35 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
     expect(counts[1]).to.equal(counts[0]! + 1)
   })
 
+  it("doesn't slow down a burst in a channel, whose own messages are ahead too", async () => {
+    const { world, node, wait, ask } = await start()
+    const chat = setting.keep(
+      await wait(openChannel(ROOM, { codec: text(), connect: async () => node }))
+    )
+    const durationsMs = []
+    for (const leadMs of [0, 15_000]) {
+      await world.clock.pass(5_000)
+      await ask(leadMs)
+      await world.clock.pass(500)
+      const burst = async () => {
+        await Promise.all([...'abcdefghijklmnopqrst'].map((data) => chat.send(data)))
+        await setting.until(() => chat.messages.every(({ status }) => status !== 'sending'))
+      }
+      durationsMs.push(await setting.time(burst))
+    }
+    expect(durationsMs[1]).to.be.below(1.2 * durationsMs[0]!)
+  })
+
+  it('costs a reader whose clock is an hour behind few requests in a busy room', async () => {
+    const { world, node, wait, ask, listReads } = await start({ skewMs: -HOUR_MS })
+    await wait(Promise.resolve(WRITERS.channel!(node)))
+    for (let count = 0; count < 100; count++) {
+      await world.clock.pass(500)
+      await ask(0)
+    }
+    expect(listReads().length).to.be.below(20)
+  })
+
   it('leaves a channel although the store refuses that request', async () => {
     const { world, node, wait, ask } = await start()
     const send = await wait(Promise.resolve(WRITERS.channel!(node)))

@@ -32,6 +32,12 @@ export class NewestStored {
     return this.#topics.get(contentTopic)?.stored
   }
 
+  /** True if our next message sorts after this timestamp anyway. */
+  isPassed(contentTopic: string, time: bigint): boolean {
+    const { stored = 0n, timestamp = 0n } = this.#topics.get(contentTopic) ?? {}
+    return time <= later(stored, timestamp)
+  }
+
   /** @param isTrusted - true if the node is the app's choice and checks timestamps. Then it may be our clock that is far behind */
   note(
     messages: readonly Pick<WakuMessage, 'contentTopic' | 'timestamp'>[],

@@ -361,7 +361,10 @@ export class Connection implements LeaderWork {
 
   async #use(node: LightNode, term: AbortSignal): Promise<void> {
     const { nodes, refusals, schedule, notify } = this.connector
-    const clients = followEarlyMessages(createClients(node), this.#components.now, notify)
+    const clients = followEarlyMessages(createClients(node), this.#components.now, () => {
+      notify()
+      this.#following.follower?.wake() // Its comparison measures the clock.
+    })
     const filter = watchSubscriptions(clients.filter, refusals)
     const replaced = new AbortController()
     const removers = [

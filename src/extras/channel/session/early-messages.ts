@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../base/lib/async/backoff.ts'
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
 import { delay } from '../../../base/lib/async/deadline.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../../base/lib/time.ts'
@@ -10,8 +11,8 @@ import { MAX_LAG } from './clock.ts'
 
 /** A reply waits only briefly, because being sent matters more than its place. */
 const TIMEOUT_MS = 2_000
-/** Messages that are far ahead share a request if they arrive within this time. */
-const GATHER_MS = 500
+/** Messages that are far ahead share a request if they arrive within this time. It grows, in case they keep coming. */
+const GATHERING = { minBackoffMs: 500, maxBackoffMs: 60_000 }
 /** One is not enough, since a stranger's message may never be stored. */
 const MAX_KEYS = 20
 
@@ -19,17 +20,21 @@ const MAX_KEYS = 20
  * Returns clients that ask a store node about live messages that are dated ahead of our clock. A channel lists those at once, but a new
  * message is dated only after stored ones. It asks before the next push, so that readers pay nothing. If our clock may be far behind, it
  * asks at once, because a time of writing can't wait for the network.
+ *
+ * @param onFarBehind - called when a store node has shown that
  */
 export function followEarlyMessages(
   clients: Clients,
   now: () => number,
-  onStored: () => void
+  onFarBehind: () => void
 ): Clients {
   const { node, filter, store, lightPush } = clients
+  const { newestStored } = node.servicePeers
   /** By content topic, until a store node is asked about them. */
   const early = new Map<string, ArchiveKey[]>()
   /** All pushes of a topic wait for its last request, so that they keep their order. */
   const requests = new Map<string, Promise<unknown>>()
+  let gatherings = 0
   const toLead = ({ timestamp }: ArchiveKey): bigint => timestamp - fromMilliseconds(now())
   const isFar = (key: ArchiveKey): boolean => toLead(key) > MAX_ARRIVAL
 
@@ -37,7 +42,7 @@ export function followEarlyMessages(
     keys: readonly ArchiveKey[],
     { contentTopic, pubsubTopic }: ArchiveKey
   ): Promise<void> {
-    const { peers, newestStored } = node.servicePeers
+    const { peers } = node.servicePeers
     // Far ahead, only listed nodes count. An old store accepts any timestamp, and can't answer without `within`.
     const needsTrust = keys.some(isFar)
     const timeStart = fromMilliseconds(now())
@@ -52,11 +57,15 @@ export function followEarlyMessages(
       askedAtMs,
       needsTrust
     )
-    onStored()
+    if (needsTrust && found.includes(true)) {
+      onFarBehind()
+    }
   }
 
   function check(topic: string): Promise<unknown> | undefined {
-    const keys = early.get(topic)?.filter((key) => toLead(key) > 0n) ?? []
+    const keys = (early.get(topic) ?? []).filter(
+      (key) => toLead(key) > 0n && !newestStored.isPassed(topic, key.timestamp)
+    )
     early.delete(topic)
     if (keys[0] !== undefined) {
       const asking = Promise.allSettled([requests.get(topic), ask(keys, keys[0])])
@@ -76,7 +85,7 @@ export function followEarlyMessages(
         const others = early.get(contentTopic) ?? []
         early.set(contentTopic, [...others, key].slice(-MAX_KEYS))
         if (isFar(key) && !others.some(isFar)) {
-          delay(GATHER_MS, options?.signal).then(
+          delay(backoffMs(GATHERING, gatherings++), options?.signal).then(
             () => check(contentTopic),
             () => {}
           )
