@@ -332,6 +332,20 @@ describe('a reply from a device with a wrong clock, in a simulation', () => {
       })
     }
 
+    it('follows live messages while the clock is only partly corrected', async () => {
+      const { world, node, wait, ask, read } = await start({ skewMs: -24_000 })
+      await ask(-60_000)
+      const send = await wait(Promise.resolve(WRITERS.channel!(node)))
+      for (let count = 0; count < 10; count++) {
+        await world.clock.pass(2_000)
+        await ask(0)
+      }
+      await world.clock.pass(1_000)
+      await wait(send('reply'))
+      await world.clock.pass(5_000)
+      expect((await read()).messages.at(-1)).to.include({ data: 'reply' })
+    })
+
     it('is written after a live message that is about another one', async () => {
       const { world, node, wait, ask, read } = await start()
       const options = { codec, about: () => 'a'.repeat(32), connect: async () => node }

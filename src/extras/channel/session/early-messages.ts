@@ -1,5 +1,5 @@
 import { backoffMs } from '../../../base/lib/async/backoff.ts'
-import { monotonicNow } from '../../../base/lib/async/clock.ts'
+import { monotonicNow, wallNow } from '../../../base/lib/async/clock.ts'
 import { delay } from '../../../base/lib/async/deadline.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../../base/lib/time.ts'
 import type { StoredMessage } from '../../../base/message/message.ts'
@@ -43,8 +43,9 @@ export function followEarlyMessages(
     { contentTopic, pubsubTopic }: ArchiveKey
   ): Promise<void> {
     const { peers } = node.servicePeers
-    // Far ahead, only listed nodes count. An old store accepts any timestamp, and can't answer without `within`.
-    const needsTrust = keys.some(isFar)
+    // Far ahead of the device's clock, only listed nodes count. An old store accepts any timestamp, and can't answer without `within`.
+    const limit = fromMilliseconds(wallNow()) + MAX_ARRIVAL
+    const needsTrust = keys.some(({ timestamp }) => timestamp > limit)
     const timeStart = fromMilliseconds(now())
     const nodes = needsTrust
       ? { exceptPeerIds: peers.flatMap(({ source, peerId }) => (source === 'app' ? [] : peerId)) }
@@ -52,12 +53,9 @@ export function followEarlyMessages(
     const askedAtMs = monotonicNow()
     const hashes = keys.map(({ messageHash }) => messageHash)
     const found = await store.has(hashes, { ...nodes, pubsubTopic, timeoutMs: TIMEOUT_MS })
-    newestStored.note(
-      keys.filter((_, index) => found[index]),
-      askedAtMs,
-      needsTrust
-    )
-    if (needsTrust && found.includes(true)) {
+    const stored = keys.filter((_, index) => found[index])
+    newestStored.note(stored, askedAtMs, needsTrust)
+    if (stored.some(isFar)) {
       onFarBehind()
     }
   }
