@@ -47,6 +47,8 @@ export class Fleet {
   readonly mayRestart: boolean
   /** Number of times that a node was stopped and started again. */
   restarts = 0
+  /** If set, the clocks of the nodes stand still at this time. */
+  stoppedAtMs: number | undefined
   readonly #folder: string
   readonly #reader: Client
   /** Hashes seen in each archive so far. Archives do not lose messages. */
@@ -216,6 +218,7 @@ export class Fleet {
       listen: ['/ip4/127.0.0.1/tcp/0/ws'],
       keyFile: join(this.#folder, `${index}.key`),
       rateLimits,
+      now: () => BigInt(this.stoppedAtMs ?? Date.now()) * 1_000_000n,
       ...(file !== undefined && { database: file })
     })
   }

@@ -24,7 +24,9 @@ const WORKERS = 40
  */
 export async function makeHistory({ fleet, results }: World, random: Random): Promise<bigint> {
   const count = 40 + random.int(120)
-  const startMs = Date.now() - HISTORY_MS
+  // On a busy machine, the messages could otherwise grow too old before they are stored.
+  fleet.stoppedAtMs = Date.now()
+  const startMs = fleet.stoppedAtMs - HISTORY_MS
   const addresses = fleet.directAddresses
   const messages = Array.from({ length: count }, (_, index) => {
     const atMs = startMs + STEP_MS * random.int(HISTORY_MS / STEP_MS)
@@ -49,6 +51,7 @@ export async function makeHistory({ fleet, results }: World, random: Random): Pr
   await waitFor('history in all archives', () =>
     fleet.members.every(({ node }) => node?.messageCount() === count)
   )
+  fleet.stoppedAtMs = undefined
   await fleet.readArchives()
   return fromMilliseconds(startMs) - 1n
 }
