@@ -138,6 +138,9 @@ export class PostSender {
         const ended = new AbortController()
         this.#routes.set(clusterId, { link, lock, ended })
         this.#outbox?.send({ clusterId, lightPush, store, locks: lock }, ended.signal)
+        if (this.#owner.hasPostFrom(link.peers)) {
+          lock?.takeOver() // It was written before this tab could send.
+        }
       }
     }
     if (changed.length > 0) {

@@ -241,6 +241,16 @@ describe('posts in the tabs of a browser [slow]', () => {
     await shows(working, ['a', 'b'])
   })
 
+  it('takes over from a stuck tab for a post that was written before its cluster was known', async () => {
+    const stuck = await open()
+    await stuck.evaluate(() => page.connect('ws://127.0.0.1:1', 66))
+    await post(stuck, 'a')
+    const working = await open()
+    await post(working, 'b')
+    await connect(working)
+    await shows(working, ['a', 'b'])
+  })
+
   for (const [account, logOut] of [
     ['author', 'deletePendingPosts(storage)'],
     ['author', 'deletePendingPosts(storage, { account })'],
