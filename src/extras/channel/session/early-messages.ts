@@ -21,7 +21,7 @@ const MAX_KEYS = 20
  * message is dated only after stored ones. It asks before the next push, so that readers pay nothing. If our clock may be far behind, it
  * asks at once, because a time of writing can't wait for the network.
  *
- * @param onFarBehind - called when a store node has shown that
+ * @param onFarBehind - called when a store node has a message that is more than 20 s ahead of our clock
  */
 export function followEarlyMessages(
   clients: Clients,
